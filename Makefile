@@ -4,7 +4,7 @@
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
 .PHONY: build demo package test test-long sim sim-bugs decisions chaos soak upgrade bench show
-.PHONY: lint standalone doc licenses check screenshots fixtures fuzz fuzz-api
+.PHONY: lint standalone doc licenses check screenshots fixtures golden fuzz fuzz-api test-build
 
 # Release builds link RocksDB from source, statically; debug builds may use the prebuilt library.
 RUN := packaging/setup.sh run
@@ -17,6 +17,7 @@ RELEASE = $(abspath $(OUT)/$(if $(TUNED),tuned/)release)
 BUILD = packaging/setup.sh build && $(if $(TUNED),packaging/tune.sh "$(OUT)/tuned",$(RUN) cargo build --locked --release -p strowger-node -p strowger)
 # With --workspace, cargo resolves the same features as for the tests, so nothing is compiled twice.
 BUILD_DEBUG := $(DEV) cargo build --locked --workspace --bin strowgerd --bin strowger
+TESTS := packaging/run_tests.py --locked
 DEMO_DIR ?= $(or $(XDG_STATE_HOME),$(HOME)/.local/state)/strowger/demo
 
 # The daemon and the command line, optimised.
@@ -45,21 +46,33 @@ THREADS ?= $(shell echo $$((2 * $$(nproc) + 2)))
 test:
 	@packaging/setup.sh test
 	$(if $(filter exchange,$(SUITE)),$(BUILD_DEBUG))
-	$(DEV) cargo nextest run --locked --workspace $(if $(SUITE),--test $(SUITE),--tests) \
+	$(DEV) $(TESTS) --workspace $(if $(SUITE),--test $(SUITE),--tests) \
 	    --test-threads $(THREADS) $(ONLY)
 
-# The tests that take minutes: full load, every node killed in turn, clean machine.
-test-long:
+# Compiles what `make test` runs.
+test-build:
 	@packaging/setup.sh test
+	$(DEV) cargo test --locked --workspace --tests --no-run
+
+# The slow tests, in parts of under 30 minutes. PART names some of them, and ONLY=WORD selects tests by
+# module or name. A test joins a part through the reason of its #[ignore] attribute.
+PARTS := crates scenarios failover browser interop core sim load
+OF_PART = --ignored-by 'make test-long PART=$*' --only '$(ONLY)'
+test-long:
+	$(if $(filter-out $(PARTS),$(PART)),$(error unknown PART "$(PART)": use $(PARTS)))
+	@packaging/setup.sh test
+	@packaging/test-long.sh '$(ONLY)' $(or $(PART),$(PARTS))
+
+test-long-crates test-long-scenarios test-long-failover test-long-browser test-long-interop: test-long-%:
+	$(DEV) $(TESTS) --workspace --tests --test-threads $(THREADS) $(OF_PART)
+
+test-long-core test-long-sim: test-long-%:
+	$(RUN) $(TESTS) --release -p strowger-core -p strowger-sim --test $(subst core,centre,$*) \
+	    --test-threads $(THREADS) $(OF_PART)
+
+test-long-load: test-long-%:
 	$(BUILD)
-	$(RUN) cargo test --locked --release -p strowger-core --test centre -- \
-	    --include-ignored --nocapture
-	$(RUN) cargo test --locked --release -p strowger-sim -- --ignored --nocapture
-	STROWGER_BIN_DIR="$(RELEASE)" $(DEV) cargo test --locked --workspace \
-	    --no-fail-fast -- --ignored --nocapture --test-threads=1 --skip a_fresh_clone --skip a_million \
-	    --skip a_thousand_seeds --skip a_day_with_a_kill --skip a_hundred_thousand_calls \
-	    --skip bugs_put_back --skip under_many_faults --skip an_hour_of_kills --skip of_another_build \
-	    --skip gigabytes_are_backed_up --skip ten_million --skip size:: --skip compat::record
+	STROWGER_BIN_DIR="$(RELEASE)" $(DEV) $(TESTS) --workspace --test exchange --no-capture $(OF_PART)
 
 # Coverage-guided fuzzing of our parsers, for FUZZ_S seconds each. ONLY names directories of tests/fuzz/corpus.
 FUZZ_S ?= 300
@@ -71,22 +84,22 @@ fuzz:
 fuzz-api:
 	@packaging/setup.sh test
 	$(BUILD_DEBUG)
-	$(DEV) cargo test --locked --workspace --test exchange -- openapi::fuzzing --ignored --nocapture
+	$(DEV) $(TESTS) --workspace --test exchange --no-capture --ignored-by 'make fuzz-api'
 
 # The exchange under simulated faults: SEEDS of them, or one SEED with the end of its trace.
 # HOURS makes it a long run with a kill every five minutes, and CUSTOMERS=1 an hour with campaigns,
-# cases and a kill every minute.
+# cases and a kill every minute. CHANNELS=1 adds conversations, pacing and erasures to every seed.
 SEEDS ?= 1000
 sim:
 	@packaging/setup.sh build
 	$(RUN) cargo run --locked --release -p strowger-sim -- --seeds $(SEEDS) \
 	    $(if $(SEED),--seed $(SEED)) $(if $(HOURS),--hours $(HOURS)) \
-	    $(if $(CUSTOMERS),--customers)
+	    $(if $(CUSTOMERS),--customers) $(if $(CHANNELS),--channels)
 
 # Known bugs, put back into a copy of the sources, are found by the simulator.
 sim-bugs:
-	@packaging/setup.sh build
-	$(RUN) cargo test --locked --release -p strowger-sim --test sim -- bugs:: --ignored --nocapture
+	@packaging/setup.sh test
+	$(RUN) $(TESTS) --release -p strowger-sim --test sim --no-capture --ignored-by 'make sim-bugs'
 
 # What the core of commit FROM decided on the log of its tests and on those of SEEDS simulated
 # runs, held against what today's core decides on the same commands.
@@ -108,8 +121,7 @@ chaos:
 	@packaging/setup.sh test
 	$(BUILD)
 	$(if $(SEED),SEED=$(SEED)) FAULTS=$(FAULTS) STROWGER_BIN_DIR="$(RELEASE)" \
-	    $(DEV) cargo test --locked --workspace --test exchange -- chaos:: --ignored --nocapture \
-	    --test-threads=1 --skip soak
+	    $(DEV) $(TESTS) --workspace --test exchange --no-capture --ignored-by 'make chaos'
 
 # A node dies every minute for MINUTES under calls; what the node that lives through it holds
 # afterwards is what it held before.
@@ -118,7 +130,7 @@ soak:
 	@packaging/setup.sh test
 	$(BUILD)
 	MINUTES=$(MINUTES) STROWGER_BIN_DIR="$(RELEASE)" \
-	    $(DEV) cargo test --locked --workspace --test exchange -- chaos::soak:: --ignored --nocapture
+	    $(DEV) $(TESTS) --workspace --test exchange --no-capture --ignored-by 'make soak'
 
 # Three nodes with the programs of commit FROM, upgraded to these one after the other under 200
 # calls, waiting callers and agents at work; counts what was lost. FROM is any commit since
@@ -133,8 +145,7 @@ else
 	from=$$(packaging/programs-of.sh "$(FROM)" "$(OUT)") && \
 	$(BUILD) && \
 	STROWGER_FROM_DIR="$$from" STROWGER_BIN_DIR="$(RELEASE)" \
-	    $(RUN) cargo test --locked --release --workspace --test exchange -- \
-	    of_another_build --ignored --nocapture --test-threads=1
+	    $(RUN) $(TESTS) --release --workspace --test exchange --no-capture --ignored-by 'make upgrade'
 endif
 
 # Runs the benchmarks and writes docs/reference/benchmarks.md. ONLY prints one of them instead: compare,
@@ -183,7 +194,7 @@ screenshots:
 	packaging/screenshots.py "$(OUT)/debug" docs/images
 
 # Records the data and the interface of the released commit FROM in tests/fixtures/FORMAT, where
-# FORMAT is postcard or level-N.
+# FORMAT is level-N.
 fixtures:
 	@[ -n "$(FROM)" ] && [ -n "$(FORMAT)" ] || \
 	    { echo "usage: make fixtures FROM=COMMIT FORMAT=level-N" >&2; exit 2; }
@@ -191,7 +202,15 @@ fixtures:
 	@packaging/setup.sh build
 	from=$$(packaging/programs-of.sh "$(FROM)" "$(OUT)") && \
 	FORMAT="$(FORMAT)" STROWGER_BIN_DIR="$$from" \
-	    $(DEV) cargo test --locked --workspace --test exchange -- compat::record --ignored --nocapture
+	    $(DEV) $(TESTS) --workspace --test exchange --no-capture --ignored-by 'make fixtures'
+
+# Records the golden log of the open feature level from the core's tests, before the level is sealed.
+golden: export STROWGER_CAPTURE_LOGS = $(abspath $(OUT))/captured-logs
+golden:
+	@packaging/setup.sh test
+	rm -rf "$$STROWGER_CAPTURE_LOGS" && mkdir -p "$$STROWGER_CAPTURE_LOGS"
+	$(DEV) $(TESTS) --workspace --test centre --test-threads $(THREADS)
+	$(DEV) $(TESTS) --workspace --test centre --ignored-by 'make golden'
 
 # `make show` lists the demonstrations; `make show D=NAME` runs one and prints what it saw.
 show:

@@ -200,7 +200,8 @@ jemalloc_library() {
 }
 
 # Compiles jemalloc in the folder $1 with the options that its crate gives it. The crate would do so
-# for each profile anew, and compile a second library and debug information that nobody links.
+# for each profile anew, and compile a second library and debug information that nobody links. $2 overrides
+# compiler flags.
 build_jemalloc() (
     version=$(version_of tikv-jemalloc-sys)
     (cd "$root" && cargo fetch --locked --quiet) || exit 1
@@ -212,7 +213,7 @@ build_jemalloc() (
         --with-version="${version#*+}" --with-malloc-conf=background_thread:true \
         --with-private-namespace=_rjem_ --enable-stats --disable-cxx --enable-doc=no \
         --enable-shared=no || exit 1
-    make -j"$(nproc)" EXTRA_CFLAGS=-g0 lib/libjemalloc_pic.a
+    make -j"$(nproc)" EXTRA_CFLAGS="-g0 ${2:-}" lib/libjemalloc_pic.a
 )
 
 # True for a library that defines what the crate calls.
@@ -290,7 +291,7 @@ fetch_rocksdb() (
         <<<'void *rocksdb_options_create(void); int main(void) { return !rocksdb_options_create(); }' \
         && "$folder/probe" || exit 1
     say "building jemalloc (one minute)"
-    if build_jemalloc "$folder/scratch" </dev/null >"$folder/jemalloc.log" 2>&1; then
+    if build_jemalloc "$folder/scratch" "-O1 -fno-unroll-loops" </dev/null >"$folder/jemalloc.log" 2>&1; then
         install -D "$folder/scratch/lib/libjemalloc_pic.a" "$(jemalloc_library "$folder")"
     fi
     rm -rf "$folder/scratch" "$folder/probe"

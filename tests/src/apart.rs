@@ -3,8 +3,8 @@
 //! namespace, on the same bridge. Links can be cut in one or both directions, and machines can
 //! fall silent (see `faults`).
 //!
-//! This needs the rights to make namespaces. Without them [`Apart::start`] says so, and the
-//! test sees nothing.
+//! This needs the rights to make namespaces. Without them [`Apart::start`] reports the
+//! test as skipped.
 
 mod faults;
 pub mod machine;
@@ -100,7 +100,7 @@ impl Apart {
     ) -> Option<Self> {
         let name = cluster_name();
         if let Err(why) = make_network(&name, nodes) {
-            println!("NOT SEEN: network namespaces cannot be made here ({why}); run it as root");
+            crate::prerequisite::missing(format!("root, for network namespaces ({why})"));
             return None;
         }
         let folder = tempfile::tempdir().expect("a temporary folder");

@@ -49,7 +49,7 @@ pub fn install() -> Option<PathBuf> {
     let installed = setup.arg("browser").stderr(Stdio::inherit()).output();
     let installed = installed.expect("the repository has it");
     if !installed.status.success() {
-        println!("NOT SEEN: a browser cannot be had here");
+        crate::prerequisite::missing("Chromium");
         return None;
     }
     let program = String::from_utf8_lossy(&installed.stdout);

@@ -1,4 +1,4 @@
-//! A three-node cluster of real processes, started and stopped by a test.
+//! A demo cluster of one or three real processes, started and stopped by a test.
 //!
 //! The demo's addresses are fixed (127.0.0.1 to .6), so each cluster has a [`Network`] of its
 //! own. Phones and programs that are to reach it must be started after it, by the same thread.
@@ -84,10 +84,7 @@ impl Cluster {
 
     /// The same. `prepare` may put further files into the folder to which the site file is copied.
     pub fn start_with(site: &str, prepare: impl FnOnce(&Path)) -> Self {
-        Self::start_in(site, |folder| {
-            prepare(folder);
-            Vec::new()
-        })
+        Self::sized_with(3, site, prepare)
     }
 
     /// The same. The variables that `prepare` returns are in the environment of the nodes.
@@ -97,6 +94,42 @@ impl Cluster {
 
     /// The same with the daemon in the folder `programs`. Commands and restarts use the programs under test.
     pub fn start_from(
+        programs: &Path,
+        site: &str,
+        prepare: impl FnOnce(&Path) -> Vec<(String, String)>,
+    ) -> Self {
+        Self::with_nodes(3, programs, site, prepare)
+    }
+
+    /// As [`Cluster::start`] with one node, for tests whose subject is not replication.
+    pub fn single(site: &str) -> Self {
+        Self::single_with(site, |_| {})
+    }
+
+    /// As [`Cluster::start_with`] with one node.
+    pub fn single_with(site: &str, prepare: impl FnOnce(&Path)) -> Self {
+        Self::sized_with(1, site, prepare)
+    }
+
+    /// As [`Cluster::start_with`] with this many nodes.
+    pub fn sized_with(nodes: u8, site: &str, prepare: impl FnOnce(&Path)) -> Self {
+        Self::sized_in(nodes, site, |folder| {
+            prepare(folder);
+            Vec::new()
+        })
+    }
+
+    /// As [`Cluster::start_in`] with this many nodes.
+    pub fn sized_in(
+        nodes: u8,
+        site: &str,
+        prepare: impl FnOnce(&Path) -> Vec<(String, String)>,
+    ) -> Self {
+        Self::with_nodes(nodes, &programs::folder(), site, prepare)
+    }
+
+    fn with_nodes(
+        nodes: u8,
         programs: &Path,
         site: &str,
         prepare: impl FnOnce(&Path) -> Vec<(String, String)>,
@@ -113,23 +146,13 @@ impl Cluster {
         Self::running(
             network,
             folder,
-            &["--site".as_ref(), site.as_os_str()],
+            &[
+                format!("--nodes={nodes}").as_ref(),
+                "--site".as_ref(),
+                site.as_os_str(),
+            ],
             daemon,
         )
-    }
-
-    /// One node, whose addresses cannot fail over on an overloaded machine. The site file must name no audio files.
-    pub fn one_node(site: &str, environment: &[(&str, &str)]) -> Self {
-        let mut daemon = programs::strowgerd();
-        daemon.envs(environment.iter().copied());
-        let folder = tempfile::tempdir().expect("a temporary folder");
-        let site = programs::fixture("sites").join(site);
-        let flags = [
-            OsStr::new("--nodes=1"),
-            OsStr::new("--site"),
-            site.as_os_str(),
-        ];
-        Self::running(Network::own(), folder, &flags, daemon)
     }
 
     /// The demonstration as it comes, with its sample site and customers, but without phones of its own.
@@ -140,11 +163,16 @@ impl Cluster {
     }
 
     /// The same with its synthetic history. `prepare` returns variables for the environment of the nodes.
-    pub fn sample_with_history(prepare: impl FnOnce() -> Vec<(String, String)>) -> Self {
+    pub fn sample_with_history(nodes: u8, prepare: impl FnOnce() -> Vec<(String, String)>) -> Self {
         let (network, mut daemon) = (Network::own(), programs::strowgerd());
         let folder = tempfile::tempdir().expect("a temporary folder");
         daemon.envs(prepare());
-        Self::running(network, folder, &["--history".as_ref()], daemon)
+        Self::running(
+            network,
+            folder,
+            &[format!("--nodes={nodes}").as_ref(), "--history".as_ref()],
+            daemon,
+        )
     }
 
     fn running(network: Network, folder: TempDir, flags: &[&OsStr], daemon: Command) -> Self {

@@ -46,7 +46,7 @@ pub fn install() -> Option<PathBuf> {
     let installed = setup.arg("databases").stderr(Stdio::inherit()).output();
     let installed = installed.expect("the repository has it");
     if !installed.status.success() {
-        println!("NOT SEEN: databases cannot be had here");
+        crate::prerequisite::missing("PostgreSQL and MariaDB");
         return None;
     }
     let folder = String::from_utf8_lossy(&installed.stdout);

@@ -41,6 +41,7 @@ pub mod network;
 pub mod phone;
 pub mod poll;
 pub mod ports;
+pub mod prerequisite;
 pub mod programs;
 pub mod rehearsal;
 pub mod rtp;

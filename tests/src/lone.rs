@@ -39,7 +39,7 @@ impl Lone {
             ip(&format!("-n {name} link set lan up"))
         };
         if let Err(why) = made() {
-            println!("NOT SEEN: network namespaces cannot be made here ({why}); run it as root");
+            crate::prerequisite::missing(format!("root, for network namespaces ({why})"));
             return None;
         }
         let folder = tempfile::tempdir().expect("a temporary folder");

@@ -64,11 +64,11 @@ impl Lan {
         let made = setup.arg("machines").stderr(Stdio::inherit()).output();
         let made = made.expect("the repository has it");
         if !made.status.success() {
-            println!("NOT SEEN: other systems cannot be started here");
+            crate::prerequisite::missing("root, debootstrap and systemd-nspawn");
             return None;
         }
         if let Err(why) = make_network() {
-            println!("NOT SEEN: network namespaces cannot be made here ({why}); run it as root");
+            crate::prerequisite::missing(format!("root, for network namespaces ({why})"));
             return None;
         }
         let systems = String::from_utf8_lossy(&made.stdout);

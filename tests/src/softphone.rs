@@ -61,7 +61,7 @@ impl Softphones {
         let installed = setup.arg("transfers").stderr(Stdio::inherit()).output();
         let installed = installed.expect("the repository has it");
         if !installed.status.success() {
-            println!("NOT SEEN: phones of other makers cannot be had here");
+            crate::prerequisite::missing("Linphone and PJSIP");
             return None;
         }
         let python = String::from_utf8_lossy(&installed.stdout);

@@ -28,7 +28,7 @@ impl Unpacked {
         let unpacked = unpack.stderr(Stdio::inherit()).output();
         let unpacked = unpacked.expect("the repository has it");
         if !unpacked.status.success() {
-            println!("NOT SEEN: {package} cannot be had here");
+            crate::prerequisite::missing(format!("the Debian package {package}"));
             return None;
         }
         let folder = String::from_utf8_lossy(&unpacked.stdout);

@@ -152,7 +152,7 @@ fn memory_kb() -> u64 {
 }
 
 #[test]
-#[ignore = "takes a minute"]
+#[ignore = "make test-long PART=crates"]
 fn more_rows_than_a_sheet_holds_need_little_memory() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let before = memory_kb();

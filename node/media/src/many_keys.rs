@@ -302,7 +302,7 @@ fn tones_are_heard_and_seldom_missed_with_losses() {
 }
 
 #[test]
-#[ignore = "listens to 43 minutes of tones; make test-long runs it"]
+#[ignore = "make test-long PART=crates"]
 fn ten_thousand_tones_are_heard() {
     tones_are_heard(10_000);
 }

@@ -30,7 +30,7 @@ impl Disk {
         if mount.status().is_ok_and(|status| status.success()) {
             return Some(Self(folder.to_owned()));
         }
-        println!("NOT SEEN: a tmpfs cannot be mounted here; run it as root");
+        crate::prerequisite::missing("root, to mount a tmpfs");
         None
     }
 

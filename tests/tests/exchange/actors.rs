@@ -194,6 +194,7 @@ fn every_kind_of_actor_returns_after_a_panic() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn actors_move_when_their_node_is_killed_or_drained() {
     let mut centre = Centre::start();
     for actor in [("trunk", "telco"), ("queue", "main"), ("agent", "bob")] {

@@ -50,7 +50,7 @@ fn clicked_number_is_a_question(cluster: &Cluster, page: &mut Browser) {
 }
 
 #[test]
-#[ignore = "installs a browser"]
+#[ignore = "make test-long PART=browser"]
 fn an_agent_works_in_a_browser_while_its_node_dies() {
     let Some(program) = browser::install() else {
         return;
@@ -199,7 +199,6 @@ pub(super) fn hear_each_other(page: &mut Browser, phone: &Baresip) {
 }
 
 #[test]
-#[ignore = "installs a browser"]
 fn page_is_a_phone_and_talks_on_while_a_node_dies() {
     let Some(program) = browser::install() else {
         return;

@@ -82,7 +82,7 @@ fn dial(cluster: &Cluster, gateway: &Phone, number: &str, is_silent: bool) -> Ca
 
 #[test]
 fn a_survey_collects_answers_and_leaves_a_voicemail() {
-    let cluster = Cluster::start("agentless.toml");
+    let cluster = Cluster::single("agentless.toml");
     let gateway = gateway();
     gateway.set_policy(Policy::Ring);
     let machine = dial(&cluster, &gateway, "+493062340001", false);
@@ -150,7 +150,7 @@ fn a_survey_collects_answers_and_leaves_a_voicemail() {
 }
 
 #[test]
-#[ignore = "takes half a minute"]
+#[ignore = "make test-long PART=scenarios"]
 fn a_leader_failure_calls_nobody_twice() {
     let mut cluster = Cluster::start("agentless.toml");
     let gateway = gateway();

@@ -172,7 +172,7 @@ fn start_asterisk(package: Unpacked, dialplan: String, pjsip: &str) -> Asterisk 
 }
 
 #[test]
-#[ignore = "fetches Asterisk, and plays audio in real time"]
+#[ignore = "make test-long PART=interop"]
 fn compared_with_asterisk() {
     let Some(package) = Unpacked::new("asterisk") else {
         return;
@@ -234,7 +234,7 @@ fn compared_with_asterisk() {
 }
 
 #[test]
-#[ignore = "fetches Asterisk"]
+#[ignore = "make test-long PART=interop"]
 fn a_campaign_tells_asterisk_callees_apart() {
     let Some(package) = Unpacked::new("asterisk") else {
         return;

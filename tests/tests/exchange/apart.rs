@@ -63,7 +63,7 @@ fn is_told(call: &Call, dead: SocketAddr) {
 }
 
 #[test]
-#[ignore = "its parts have shorter tests; make show D=apart runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn calls_in_every_state_go_on_at_the_addresses_of_the_survivors() {
     let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
         return;
@@ -244,6 +244,7 @@ fn calls_of(cluster: &Apart, node: u8) -> Option<u64> {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn a_drained_node_keeps_its_address_and_gives_its_calls_away() {
     const CALLS: usize = 20;
     let Some(cluster) = Apart::start(site().text(), &passwords()) else {
@@ -288,7 +289,7 @@ const CALLS: usize = 100;
 const WATCH: Duration = Duration::from_secs(5);
 
 #[test]
-#[ignore = "measures on an otherwise idle machine; make test-long runs it"]
+#[ignore = "make test-long PART=load"]
 fn silence_of_a_hundred_calls_until_their_phones_are_told() {
     let asked = std::env::var("STROWGER_CALLS").ok();
     let calls = asked.and_then(|text| text.parse().ok()).unwrap_or(CALLS);

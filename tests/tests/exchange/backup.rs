@@ -312,7 +312,7 @@ fn large_customers(path: &Path, from: u64, dice: &mut Dice) {
 }
 
 #[test]
-#[ignore = "wants 50 GB of disk and a quarter of an hour; GIGABYTES=N makes it smaller"]
+#[ignore = "make show D=backup-large; needs 50 GB of disk, or GIGABYTES=N"]
 fn gigabytes_are_backed_up_and_restored() {
     let wanted = std::env::var("GIGABYTES").ok();
     let wanted: u64 = wanted.and_then(|text| text.parse().ok()).unwrap_or(10);

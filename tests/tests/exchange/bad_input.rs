@@ -55,7 +55,7 @@ fn assert_refused(what: &str, seen: &(i32, String, String), code: i32) {
 
 #[test]
 fn the_torture_messages_of_rfc_4475() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let server = cluster.service(0);
     let messages = torture::messages();
     assert_eq!(messages.len(), 49, "the RFC has 49 messages");
@@ -122,7 +122,7 @@ fn the_torture_messages_of_rfc_4475() {
 
 #[test]
 fn a_site_file_that_cannot_be_applied() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let folder = cluster.site_folder();
     let good = std::fs::read_to_string(folder.join("basic.toml")).expect("copied at the start");
     let apply = |name: &str, text: &str| {
@@ -177,7 +177,7 @@ fn a_site_file_that_cannot_be_applied() {
 
 #[test]
 fn a_node_file_or_token_that_is_wrong() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let file = cluster.dir().join("n1/node.toml");
     let run_with = |path: &Path| {
         let mut command = strowgerd();

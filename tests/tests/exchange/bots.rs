@@ -70,8 +70,8 @@ struct Scene {
 }
 
 impl Scene {
-    fn start(environment: &[(&str, &str)]) -> Self {
-        let cluster = Cluster::start_in("basic.toml", |folder| {
+    fn start(nodes: u8, environment: &[(&str, &str)]) -> Self {
+        let cluster = Cluster::sized_in(nodes, "basic.toml", |folder| {
             self_signed(folder, "bot", "IP:127.0.0.1,IP:192.0.2.80");
             let site = include_str!("../../sites/basic.toml")
                 .replace("ring_s = 3", "record = 'always'")
@@ -172,7 +172,7 @@ fn hears(call: &Call, hz: u32) {
 
 #[test]
 fn bot_hands_over_with_data_and_the_stream_follows_the_recording() {
-    let scene = Scene::start(&[]);
+    let scene = Scene::start(1, &[]);
     scene.configure(&format!(
         "url = 'wss://SERVER/ws'\n{LONG_TIMEOUTS}{TLS}[[stream]]\nname = 'asr'\nurl = 'ws://SERVER'\ntimeout_s = 60\nqueues = ['main']"
     ));
@@ -238,7 +238,7 @@ fn bot_hands_over_with_data_and_the_stream_follows_the_recording() {
 
 #[test]
 fn failing_bot_sends_the_caller_to_otherwise() {
-    let scene = Scene::start(&[]);
+    let scene = Scene::start(1, &[]);
     scene.configure(&format!("url = 'ws://SERVER'\n{LONG_TIMEOUTS}"));
     for (result, ends) in [
         ("failed", "queue:fallback"),
@@ -287,9 +287,8 @@ fn failing_bot_sends_the_caller_to_otherwise() {
 }
 
 #[test]
-#[ignore = "kills two nodes and waits for timeouts"]
 fn streams_reconnect_with_the_same_call_id() {
-    let mut scene = Scene::start(&[]);
+    let mut scene = Scene::start(3, &[]);
     for (keys, reason) in [
         ("timeout_s = 2", "timed out"),
         ("idle_s = 1", "was silent"),
@@ -331,16 +330,19 @@ fn streams_reconnect_with_the_same_call_id() {
 }
 
 #[test]
-#[ignore = "installs pipecat"]
+#[ignore = "make test-long PART=interop"]
 fn pipecat_bot_works_over_wss_through_a_proxy() {
     let python =
         succeed(Command::new(programs::repository().join("packaging/setup.sh")).arg("pipecat"));
     assert!(has_namespace());
-    let mut scene = Scene::start(&[
-        ("STROWGER__PROXY__URL", "http://127.0.0.1:3128"),
-        ("STROWGER__PROXY__USER", "pbx"),
-        ("STROWGER__PROXY__PASSWORD_FILE", "DIR/bot.secret"),
-    ]);
+    let mut scene = Scene::start(
+        3,
+        &[
+            ("STROWGER__PROXY__URL", "http://127.0.0.1:3128"),
+            ("STROWGER__PROXY__USER", "pbx"),
+            ("STROWGER__PROXY__PASSWORD_FILE", "DIR/bot.secret"),
+        ],
+    );
     programs::ip("address add 192.0.2.80/32 dev lo").expect("our namespace");
     let folder = scene.cluster.site_folder();
     let script = format!(

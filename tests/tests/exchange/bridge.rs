@@ -215,12 +215,13 @@ fn caller_and_agent_hear_each_other_at_once() {
 }
 
 #[test]
-#[ignore = "measures on an otherwise idle machine; make test-long runs it"]
+#[ignore = "make test-long PART=load"]
 fn how_soon_caller_and_agent_hear_each_other() {
     bridge(40);
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
     let cluster = start();
     let api = cluster.any_api();

@@ -13,7 +13,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const CARD: &str = "4111111111111111";
 
 #[test]
-#[ignore = "installs a browser"]
+#[ignore = "make test-long PART=browser"]
 fn screen_pop_secure_dtmf_and_conference() {
     let Some(chromium) = browser::install() else {
         return;

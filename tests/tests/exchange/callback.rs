@@ -14,7 +14,7 @@ const RINGING_HZ: u32 = 425;
 
 /// A cluster whose queue offers callbacks by key 1, with further lines for the site.
 fn cluster(words: &str) -> Cluster {
-    Cluster::start_with("basic.toml", |folder| {
+    Cluster::single_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
         let text = std::fs::read_to_string(&file).expect("the site is there");
         let more = format!("music = \"hold.wav\"\ncallback_key = \"1\"\n{words}");
@@ -84,7 +84,7 @@ fn caller_takes_callback_and_is_connected_to_free_agent() {
 }
 
 #[test]
-#[ignore = "its parts have shorter tests; make show D=callback-cancel runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn a_callback_is_taken_back_by_command_and_by_calling_again() {
     let cluster = cluster("");
     let api = cluster.any_api();
@@ -143,7 +143,7 @@ fn a_callback_is_taken_back_by_command_and_by_calling_again() {
 }
 
 #[test]
-#[ignore = "its parts have shorter tests; make show D=callback-agent runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn an_agent_is_rung_first_hears_it_ring_and_then_the_customer() {
     let words = "callback_first = \"agent\"\ncallback_attempts = 2\ncallback_pause_s = 10\n";
     let cluster = cluster(words);

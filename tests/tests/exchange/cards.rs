@@ -100,7 +100,7 @@ fn ms(time: Duration) -> f64 {
 }
 
 #[test]
-#[ignore = "measures a thousand offers on an otherwise idle machine; make test-long runs it"]
+#[ignore = "make test-long PART=load"]
 fn card_is_there_when_the_phone_begins_to_ring() {
     let mut cluster = Cluster::start_with("customers.toml", |folder| {
         let file = folder.join("customers.toml");

@@ -297,6 +297,7 @@ fn centre(load: &Load) {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn four_queues_share_their_agents_while_nodes_die() {
     centre(&Load {
         together: 30,
@@ -308,7 +309,7 @@ fn four_queues_share_their_agents_while_nodes_die() {
 }
 
 #[test]
-#[ignore = "minutes at full load; make test-long runs it"]
+#[ignore = "make test-long PART=load"]
 fn five_hundred_callers_and_fifty_agents_while_nodes_die() {
     centre(&Load {
         together: 125,

@@ -212,7 +212,7 @@ fn a_few_faults_lose_nothing() {
 }
 
 #[test]
-#[ignore = "takes a quarter of an hour; make chaos runs it"]
+#[ignore = "make chaos"]
 fn three_nodes_under_many_faults_lose_nothing() {
     let extent = Extent {
         nodes: 3,
@@ -224,7 +224,7 @@ fn three_nodes_under_many_faults_lose_nothing() {
 }
 
 #[test]
-#[ignore = "takes minutes; make chaos runs it"]
+#[ignore = "make chaos"]
 fn five_nodes_under_many_faults_lose_nothing() {
     let extent = Extent {
         nodes: 5,

@@ -256,7 +256,7 @@ impl Remote for Visitors {
 }
 
 #[test]
-#[ignore = "kills nodes for a minute"]
+#[ignore = "make test-long PART=scenarios"]
 fn no_message_is_lost_while_nodes_are_killed() {
     let mut cluster = start(
         "chats_per_hour = 10000\nmessages_per_minute = 100000\nconnections_per_address = 500",

@@ -65,7 +65,7 @@ impl<'c> Cli<'c> {
 
 #[test]
 fn clients_are_administered_limited_and_billed_separately() {
-    let cluster = Cluster::start("clients.toml");
+    let cluster = Cluster::single("clients.toml");
     let provider = Cli::admin(&cluster);
     let acme = provider.with_token("--role admin --client acme");
     configuration(&provider, &acme);
@@ -179,7 +179,7 @@ fn calls_and_costs(provider: &Cli<'_>, acme: &Cli<'_>) {
 
 #[test]
 fn every_template_applies_and_passes_its_flow_tests() {
-    let cluster = Cluster::start("clients.toml");
+    let cluster = Cluster::single("clients.toml");
     let cli = Cli::admin(&cluster);
     for template in [
         "support",

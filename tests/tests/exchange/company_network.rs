@@ -76,7 +76,9 @@ pub(super) fn self_signed(folder: &Path, name: &str, alt_name: &str) {
 /// These tests add addresses and bind low ports, which they may do only in a network namespace.
 pub(super) fn has_namespace() -> bool {
     unshare(CloneFlags::CLONE_NEWNET)
-        .inspect_err(|why| println!("NOT SEEN: no network namespace ({why})"))
+        .inspect_err(|why| {
+            strowger_tests::prerequisite::missing(format!("root, for network namespaces ({why})"))
+        })
         .is_ok()
 }
 

@@ -192,7 +192,7 @@ fn request_body(stream: &TcpStream) -> Option<Value> {
 }
 
 #[test]
-#[ignore = "takes about two minutes"]
+#[ignore = "make test-long PART=scenarios"]
 fn a_thousand_messages_survive_node_kills() {
     let mut cluster = Cluster::start("basic.toml");
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");

@@ -29,7 +29,7 @@ fn console(cluster: &Cluster, rows: u16, columns: u16) -> Terminal {
 
 #[test]
 fn every_screen_is_live_and_usable_at_80_by_24() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let mut screen = console(&cluster, 24, 80);
     let text = screen.wait(SOON, |text| text.contains("main"));
     println!(
@@ -140,7 +140,7 @@ fn column_after(text: &str, name: &str) -> Option<usize> {
 
 #[test]
 fn wide_names_stand_in_their_columns() {
-    let cluster = Cluster::start_with("basic.toml", |folder| {
+    let cluster = Cluster::single_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
         let text = std::fs::read_to_string(&file).expect("the site is there");
         let more = "\n[[queue]]\nname = \"客服专线\"\nstrategy = \"longest-idle\"\n";
@@ -235,7 +235,7 @@ fn used_by_ended() -> Duration {
 }
 
 #[test]
-#[ignore = "measures on an otherwise idle machine; make test-long runs it"]
+#[ignore = "make test-long PART=load"]
 fn five_hundred_agents_cost_little_of_a_core() {
     const CALLS: u32 = 600;
     /// The console promises to need no more of a core.

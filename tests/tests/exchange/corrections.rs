@@ -32,7 +32,7 @@ fn registers(cluster: &Cluster, phone: &Phone) {
 
 #[test]
 fn phones_log_in_and_call_after_every_correction() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let phone = |user: &str| {
         let address = IpAddr::from([127, 0, 0, 67]);
         Phone::new(address, user, &cluster.password(user), 440)

@@ -109,7 +109,7 @@ fn answers(record: &Value) -> Vec<(String, String)> {
 }
 
 #[test]
-#[ignore = "a minute and a half with two hundred calls; make test-long runs it"]
+#[ignore = "make test-long PART=load"]
 fn two_hundred_callers_in_menus_hear_no_gap() {
     let cluster = Cluster::sample();
     eventually(SOON, "the customers are there", || {

@@ -19,9 +19,14 @@ const PORTS: [(&str, &str); 2] = [
     ("STROWGER__LISTEN__CSTA_TLS", "4722"),
 ];
 
+fn start(nodes: u8) -> Cluster {
+    let ports = PORTS.map(|(key, port)| (key.to_owned(), port.to_owned()));
+    Cluster::sized_in(nodes, "csta.toml", |_| ports.to_vec())
+}
+
 #[test]
 fn call_control() {
-    let cluster = Cluster::one_node("csta.toml", &PORTS);
+    let cluster = start(1);
     let phones = [3, 4].map(|number| phone(&cluster, number));
     let mut third = Baresip::start(&Account {
         address: [127, 0, 0, 75].into(),
@@ -166,7 +171,7 @@ fn transfers(client: &mut Client, phones: &[Phone; 2]) {
 
 #[test]
 fn sessions_agents_and_access() {
-    let cluster = Cluster::one_node("csta.toml", &PORTS);
+    let cluster = start(1);
     sessions(&cluster);
     let host = cluster.service(0).ip();
     let desk = phone(&cluster, 1);
@@ -363,13 +368,9 @@ fn filters_and_expiry(client: &mut Client, session: String) {
 }
 
 #[test]
-#[ignore = "kills a node"]
+#[ignore = "make test-long PART=scenarios"]
 fn a_consult_keeps_its_ids_across_failover() {
-    let mut cluster = Cluster::start_in("csta.toml", |_| {
-        PORTS
-            .map(|(key, port)| (key.to_owned(), port.to_owned()))
-            .into()
-    });
+    let mut cluster = start(3);
     let phones = [3, 4, 5].map(|number| phone(&cluster, number));
     let host = cluster.service(0).ip();
     let mut client = Client::monitoring(host, cluster.token(), "1003");

@@ -228,6 +228,7 @@ fn customers_are_edited_with_versions_and_removed() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn an_import_killed_in_the_middle_goes_on_where_it_was() {
     let mut cluster = Cluster::start("customers.toml");
     let rows = 6_000;
@@ -318,7 +319,7 @@ pub(super) fn spread(times: &mut [Duration]) -> String {
 
 /// A million rows: at least 3,334 per second with three nodes, while calls do not wait.
 #[test]
-#[ignore = "minutes"]
+#[ignore = "make test-long PART=load"]
 fn a_million_customers_in_five_minutes() {
     let cluster = Cluster::start("customers.toml");
     let rows = std::env::var("STROWGER_IMPORT_ROWS").ok();
@@ -350,7 +351,7 @@ fn a_million_customers_in_five_minutes() {
 
 #[test]
 fn customers_are_found_as_people_type_them() {
-    let cluster = Cluster::start("customers.toml");
+    let cluster = Cluster::single("customers.toml");
     let path = cluster.site_folder().join("few.csv");
     let rows = "id,name\n1234,Anna Meyer\n2,Bernd Meyer\n3,Jürgen Müller\n4,Ute Mueller\n5,Ali Özdemir\n\
                 12345678,Eva Groß\n";

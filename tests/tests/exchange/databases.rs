@@ -222,7 +222,7 @@ fn is_told(cluster: &Cluster) -> Option<bool> {
 }
 
 #[test]
-#[ignore = "installs PostgreSQL and MariaDB: make show D=databases"]
+#[ignore = "make test-long PART=interop"]
 fn callers_hear_what_databases_know_and_go_on_without() {
     // Before the test has a network of its own, which leads nowhere.
     let Some(programs) = databases::install() else {

@@ -72,7 +72,7 @@ fn never_heard(cluster: &Cluster) -> (Running, Phone, Call) {
 
 #[test]
 fn party_is_told_when_the_other_phone_has_died() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let server = cluster.service(0);
     let caller = phone(&cluster, "1003", 440);
     let crashing = phone(&cluster, "1004", 620);
@@ -130,7 +130,7 @@ fn party_is_told_when_the_other_phone_has_died() {
 
 #[test]
 fn phone_that_changes_its_call_without_pause_is_refused() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let caller = phone(&cluster, "1003", 440);
     let called = phone(&cluster, "1004", 620);
     called.set_policy(AT_ONCE);

@@ -63,7 +63,7 @@ fn campaign(cluster: &Cluster, what: &str, fits: impl Fn(&Value) -> bool) -> Val
 
 #[test]
 fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
-    let cluster = Cluster::start("dialer.toml");
+    let cluster = Cluster::single("dialer.toml");
     let agents = [1, 2, 3].map(|n| phone(&cluster, n));
     for agent in &agents {
         agent.set_policy(Policy::Answer {
@@ -158,7 +158,6 @@ fn act_as_callee(n: usize, call: &Call) {
 }
 
 #[test]
-#[ignore = "dials 150 leads in real time"]
 fn no_lead_is_lost_or_dialled_twice_when_the_pacing_node_is_killed() {
     const LEADS: usize = 150;
     let mut cluster = Cluster::start("dialer.toml");

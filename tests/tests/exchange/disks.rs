@@ -105,7 +105,7 @@ fn shim(folder: &Path) -> Option<PathBuf> {
     match compile.status() {
         Ok(status) if status.success() => Some(library),
         other => {
-            println!("skipped: no C compiler makes the shim ({other:?})");
+            strowger_tests::prerequisite::missing(format!("a C compiler ({other:?})"));
             None
         }
     }
@@ -181,7 +181,7 @@ fn failed_or_torn_writes_lose_nothing_acknowledged() {
 }
 
 #[test]
-#[ignore = "two of these faults have a shorter test; make show D=bad-disk runs all"]
+#[ignore = "make test-long PART=scenarios"]
 fn writes_that_fail_at_any_node_lose_nothing_acknowledged() {
     writes_fail(&[
         ("eio", false),
@@ -234,7 +234,7 @@ fn a_disk_that_hangs_costs_its_node_the_lead_until_it_answers() {
 }
 
 #[test]
-#[ignore = "the leader has a test of its own; make show D=disk-hangs runs both"]
+#[ignore = "make test-long PART=scenarios"]
 fn a_disk_may_hang_at_the_leader_and_at_another_node() {
     disk_hangs(&[false, true]);
 }

@@ -30,7 +30,7 @@ fn told(call: &Call, name: &str) -> String {
 
 #[test]
 fn colleagues_see_names_and_learn_of_a_transfer() {
-    let cluster = Cluster::start("display.toml");
+    let cluster = Cluster::single("display.toml");
     let [caller, called, third] = ["1001", "1002", "1003"].map(|user| phone(&cluster, user));
     caller.allow_update();
     let call = caller.call(cluster.service(0), "1002");
@@ -55,7 +55,7 @@ fn colleagues_see_names_and_learn_of_a_transfer() {
 
 #[test]
 fn customers_have_names_inside_and_nobody_has_outside() {
-    let cluster = Cluster::start("display.toml");
+    let cluster = Cluster::single("display.toml");
     let edit = [
         "customer",
         "edit",

@@ -92,7 +92,7 @@ impl Carrier {
 
 #[test]
 fn ringback_fills_in_for_early_media_and_dtmf_passes() {
-    let cluster = Cluster::start_with("basic.toml", |directory| {
+    let cluster = Cluster::single_with("basic.toml", |directory| {
         let site = directory.join("basic.toml");
         std::fs::write(
             &site,

@@ -20,9 +20,9 @@ use super::mailboxes::mail_server;
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A cluster with a trunk to each of 127.0.0.51 to 59, which is dialled with that prefix.
-fn start(library: &str) -> (Cluster, Receiver<Vec<String>>) {
+fn start(nodes: u8, library: &str) -> (Cluster, Receiver<Vec<String>>) {
     let mut mail = None;
-    let cluster = Cluster::start_in("fax.toml", |directory| {
+    let cluster = Cluster::sized_in(nodes, "fax.toml", |directory| {
         let mut site = fs::read_to_string(directory.join("fax.toml")).expect("the site");
         for host in 51..=59 {
             site += &format!(
@@ -91,7 +91,7 @@ fn received(cluster: &Cluster, count: usize, bitmaps: &[Vec<u8>]) -> Vec<String>
 
 #[test]
 fn faxes_arrive_however_the_gateway_negotiates() {
-    let (cluster, letters) = start("libspandsp.so.2");
+    let (cluster, letters) = start(1, "libspandsp.so.2");
     let tiff = &pages::tiff(&document());
     let inbound = [
         (
@@ -230,7 +230,7 @@ fn faxes_arrive_however_the_gateway_negotiates() {
 
 #[test]
 fn missing_library_is_reported_by_send_and_doctor() {
-    let (cluster, _) = start("/nonexistent/libspandsp.so.2");
+    let (cluster, _) = start(1, "/nonexistent/libspandsp.so.2");
     let (code, error) = send(&cluster, "510305550100", &["--line", "office"]);
     assert!(
         code == 1 && error.to_string().contains("SW0840"),
@@ -246,9 +246,9 @@ fn missing_library_is_reported_by_send_and_doctor() {
 }
 
 #[test]
-#[ignore = "kills nodes; takes a minute"]
+#[ignore = "make test-long PART=scenarios"]
 fn fax_is_retried_or_marked_unknown_when_its_node_dies() {
-    let (mut cluster, _) = start("libspandsp.so.2");
+    let (mut cluster, _) = start(3, "libspandsp.so.2");
     for (host, line, expected) in [
         (51, "office", json!(["sent", 2, "t38"])),
         (52, "audio", json!(["unknown", 1, null])),

@@ -18,7 +18,7 @@ use strowger_tests::tone;
 const SOON: Duration = Duration::from_secs(15);
 
 #[test]
-#[ignore = "its parts have shorter tests; make show D=hours-by-hand runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
     let cluster = Cluster::start_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
@@ -190,6 +190,7 @@ fn waits(cluster: &Cluster, phone: &Phone, at: usize, number: &str) -> strowger_
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn hours_open_and_close_on_time_though_the_leader_dies() {
     let mut clock = None;
     let mut cluster = Cluster::start_in("basic.toml", |folder| {

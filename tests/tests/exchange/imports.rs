@@ -28,7 +28,7 @@ fn stored(cluster: &Cluster, command: &str, field: &str) -> String {
 
 #[test]
 fn dnc_import_stores_every_number_or_fails() {
-    let cluster = Cluster::start("actors.toml");
+    let cluster = Cluster::single("actors.toml");
     let (first, both) = ("+49305550101", "+49305550101 +49405550102");
     for (text, expected, exit) in [
         (
@@ -65,7 +65,7 @@ fn dnc_import_stores_every_number_or_fails() {
 
 #[test]
 fn only_phone_columns_become_tasks() {
-    let cluster = Cluster::start("actors.toml");
+    let cluster = Cluster::single("actors.toml");
     let unknown = "Account,Reach\n30412877,030 5550101\n";
     let (code, said) = import(&cluster, "task import offer", unknown);
     assert!(code != 0 && said.contains("--map"), "{said}");
@@ -104,7 +104,7 @@ fn only_phone_columns_become_tasks() {
 
 #[test]
 fn customers_are_stored_or_rejected_and_their_flag_blocks_calls() {
-    let cluster = Cluster::start("actors.toml");
+    let cluster = Cluster::single("actors.toml");
     let text = "Name,Phone,DoNotCall\n=1+1,030 5550101,true\nRoth,Ida,030 5550102,false\nBob,3.05E+08,\n=1+1,0305550101,\n";
     let (code, said) = import(&cluster, "customer import --dry-run", text);
     assert!(

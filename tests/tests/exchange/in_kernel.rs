@@ -71,6 +71,7 @@ fn sound_outlives_all_daemons_for_a_moment_only() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn next_owner_carries_on_behind_the_kernel_of_a_killed_one() {
     for takeover in [Takeover::Address, Takeover::Reinvite] {
         let at = match takeover {

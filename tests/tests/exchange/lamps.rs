@@ -31,7 +31,7 @@ fn lamp(cluster: &Cluster, user: &str, server: SocketAddr) -> Lamp {
 
 #[test]
 fn a_lamp_follows_a_colleague_through_a_call() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let server = cluster.service(0);
     let mut lamp = lamp(&cluster, "1005", server);
 
@@ -119,7 +119,7 @@ fn a_lamp_follows_a_colleague_through_a_call() {
 
 #[test]
 fn lamps_show_offers_of_queues_and_forget_lost_phones() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let server = cluster.service(1);
     let _agent = phone(&cluster, "1001", server);
     let mut lamp = lamp(&cluster, "1005", server);
@@ -153,6 +153,7 @@ fn lamps_show_offers_of_queues_and_forget_lost_phones() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn lamps_are_right_soon_after_a_node_dies() {
     let mut cluster = Cluster::start("basic.toml");
     let limit = 2 * outage_limit();

@@ -337,7 +337,7 @@ fn years_later(operator: &Operator) {
 }
 
 #[test]
-#[ignore = "starts whole Debian systems: root, and Debian's packages"]
+#[ignore = "make test-long PART=load"]
 fn three_bare_machines_become_an_exchange() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let packages = packages(folder.path());

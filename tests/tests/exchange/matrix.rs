@@ -791,6 +791,7 @@ fn every_state_outlives_its_node_where_addresses_move() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn every_state_outlives_its_node_where_phones_are_told() {
     every_state_outlives_its_node(Takeover::Reinvite);
 }

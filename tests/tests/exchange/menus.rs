@@ -46,6 +46,7 @@ fn hears(call: &Call, hz: u32) {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn caller_in_a_menu_is_asked_again_when_the_node_dies() {
     let mut cluster = Cluster::start_with("basic.toml", |folder| {
         tone::write_wav(&folder.join("order.wav"), ORDER_HZ, LASTS_S);

@@ -199,6 +199,7 @@ fn firewall_that_drops_sip_at_one_node_is_an_alarm() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn machine_without_a_route_to_the_carrier_is_an_alarm() {
     let carrier = phones_at(7);
     let site = site().and(&format!(
@@ -230,6 +231,7 @@ fn machine_without_a_route_to_the_carrier_is_an_alarm() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn a_full_disk_drains_its_node_and_room_brings_it_back() {
     let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
         return;

@@ -55,7 +55,7 @@ fn ask(query: &str) -> Option<Vec<f64>> {
 }
 
 #[test]
-#[ignore = "fetches Prometheus: make show D=monitoring"]
+#[ignore = "make test-long PART=interop"]
 fn prometheus_accepts_everything_and_the_dashboard_has_data() {
     let Some(package) = Unpacked::new("prometheus") else {
         return;

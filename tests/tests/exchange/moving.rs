@@ -166,6 +166,7 @@ fn address_moves_to_another_machine_unnoticed_by_phones() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn caller_over_tls_behind_a_nat_is_heard_after_a_takeover() {
     let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
         return;
@@ -203,6 +204,7 @@ fn caller_over_tls_behind_a_nat_is_heard_after_a_takeover() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn a_phone_behind_a_nat_and_a_carrier_of_one_address_talk_on() {
     let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
         return;
@@ -344,6 +346,7 @@ fn node_cut_off_yields_address_that_another_announces() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn phone_that_rang_over_a_lost_connection_is_not_found_busy() {
     let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
         return;

@@ -49,7 +49,7 @@ fn is_called_at(cluster: &Cluster, address: &str) {
 #[test]
 fn carrier_is_found_by_name_and_dead_servers_are_passed_over() {
     let mut started = None;
-    let cluster = Cluster::start_in("names.toml", |_| {
+    let cluster = Cluster::sized_in(1, "names.toml", |_| {
         let names = NameServer::start(address("127.0.0.53:5353"));
         let servers = [
             (10, 0, 5_070, "dead.telco.test"),

@@ -493,7 +493,7 @@ fn leader_and_another_node_die_under_load() {
 }
 
 #[test]
-#[ignore = "two of the nodes have a shorter test; make show D=node-kill kills all"]
+#[ignore = "make test-long PART=load"]
 fn each_node_in_turn_dies_under_load() {
     die_in_turn(3);
 }

@@ -200,7 +200,7 @@ impl Talk {
 }
 
 #[test]
-#[ignore = "fetches Asterisk of Debian unstable; make show D=old-exchange runs it"]
+#[ignore = "make test-long PART=interop"]
 fn numbers_move_from_an_old_exchange_and_back_under_calls() {
     let began = Instant::now();
     // Before the cluster starts, because its network has no way out.

@@ -51,7 +51,7 @@ fn example(page: &str, heading: &str, language: &str) -> String {
 #[test]
 fn generated_client_dials_transfers_and_pops() {
     let tools = install();
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let generate = example("rest-api.md", "Generating a client", "sh");
     let generate = format!("set -e\n{generate}openapi-spec-validator openapi.json");
     succeed(&mut command(&tools, &cluster, "sh", &generate));
@@ -125,7 +125,7 @@ fn certificate_passes_strict_verification() {
 }
 
 #[test]
-#[ignore = "takes minutes: make fuzz-api"]
+#[ignore = "make fuzz-api"]
 fn fuzzing_finds_no_server_error() {
     let tools = install();
     let cluster = Cluster::sample();

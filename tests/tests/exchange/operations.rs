@@ -39,7 +39,7 @@ fn is_greeted(cluster: &Cluster, phone: &Phone) {
 
 #[test]
 fn phones_authenticate_with_the_algorithms_of_the_site() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let secret = cluster.password("1003");
     let mut baresip = Baresip::start(&Account {
         address: local(81),

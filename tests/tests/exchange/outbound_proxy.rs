@@ -117,19 +117,19 @@ fn calls_across_a_node_kill(transport: &str) {
 }
 
 #[test]
-#[ignore = "fetches Asterisk and Kamailio; make show D=outbound-proxy runs it"]
+#[ignore = "make test-long PART=interop"]
 fn tcp_trunk_calls_both_ways_across_a_node_kill() {
     calls_across_a_node_kill("tcp");
 }
 
 #[test]
-#[ignore = "fetches Asterisk and Kamailio"]
+#[ignore = "make test-long PART=interop"]
 fn udp_trunk_calls_both_ways_across_a_node_kill() {
     calls_across_a_node_kill("udp");
 }
 
 #[test]
-#[ignore = "fetches Kamailio; make show D=hep runs it"]
+#[ignore = "make test-long PART=interop"]
 fn kamailio_decodes_hep_packets() {
     let Some(package) = Unpacked::of_release("kamailio-tls-modules", "bookworm") else {
         return;

@@ -240,6 +240,7 @@ fn is_told_of_the_end(cluster: &mut Cluster, user: &str, at_once: bool) {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn a_phone_whose_connection_died_is_told_of_the_end_of_its_call() {
     let mut cluster = Cluster::start("basic.toml");
     is_told_of_the_end(&mut cluster, "1003", false);

@@ -134,11 +134,11 @@ fn go_on(talks: &Talks, phone: &Phone, server: SocketAddr) -> [f64; 3] {
 }
 
 #[test]
-#[ignore = "two minutes at full load, on an otherwise idle machine; make show D=overload runs it"]
+#[ignore = "make test-long PART=load"]
 fn ten_times_the_load_leaves_most_of_the_goodput() {
     let cores = Cores::of_this_thread();
     if !(cores.keep_to(1) && cores.keep_to(0)) {
-        return println!("NOT SEEN: this machine has one processor core");
+        return strowger_tests::prerequisite::missing("two CPU cores");
     }
     let cluster = Cluster::start_with("takeover.toml", write_users);
     assert!(cores.keep_to(1), "it was there a moment ago");

@@ -71,7 +71,7 @@ fn unpack(folder: &Path) -> [PathBuf; 2] {
     succeeds(Command::new("dpkg-deb").arg("-x").arg(package).arg(&root));
     let fields = succeeds(Command::new("dpkg-deb").arg("-f").arg(package));
     println!("{fields}");
-    let version = format!("Version: {}", env!("CARGO_PKG_VERSION"));
+    let version = format!("Version: {}", env!("CARGO_PKG_VERSION").replace('-', "~"));
     assert!(
         fields.contains(&version) && fields.contains("libc6 (>="),
         "{fields}"
@@ -101,7 +101,7 @@ fn verify_units(root: &Path) {
     }
     match verify.output() {
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            println!("NOT SEEN: systemd-analyze is not installed");
+            strowger_tests::prerequisite::missing("systemd-analyze");
         }
         output => {
             let said = output.expect("it runs").stderr;

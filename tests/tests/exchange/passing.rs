@@ -57,7 +57,7 @@ fn record(cluster: &Cluster, from: &str, to: &str) -> Value {
 }
 
 #[test]
-#[ignore = "its parts have shorter tests; make show D=attended runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn colleague_who_was_asked_gets_the_caller() {
     let cluster = Cluster::start("office.toml");
     let [here, there] = two_nodes(&cluster);
@@ -205,7 +205,7 @@ fn ringing_call_is_answered_at_another_phone() {
 }
 
 #[test]
-#[ignore = "its parts have shorter tests; make show D=parking runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn parked_caller_is_taken_up_by_dialling_the_place() {
     let cluster = Cluster::start("office.toml");
     let [here, there] = two_nodes(&cluster);

@@ -44,8 +44,8 @@ prefix = "0"
 trunk = "telco"
 "#;
 
-fn start(tenant: &str) -> Cluster {
-    Cluster::start_with("basic.toml", |folder| {
+fn start(nodes: u8, tenant: &str) -> Cluster {
+    Cluster::sized_with(nodes, "basic.toml", |folder| {
         let path = folder.join("basic.toml");
         let site = std::fs::read_to_string(&path).expect("the site");
         let site = site.replace("[tenant]", &format!("[tenant]\ncountry = \"49\"\n{tenant}"));
@@ -113,7 +113,7 @@ fn why(cluster: &Cluster, disposition: &str) -> String {
 
 #[test]
 fn blf_keys_show_parking_dnd_and_agent_state() {
-    let cluster = start("");
+    let cluster = start(1, "");
     let server = cluster.service(0);
     let key = |number: &str| {
         let mut lamp = Lamp::new(
@@ -157,7 +157,7 @@ fn blf_keys_show_parking_dnd_and_agent_state() {
 
 #[test]
 fn intercom_is_two_way_and_a_page_survives_its_node() {
-    let mut cluster = start("");
+    let mut cluster = start(3, "");
     let server = cluster.service(0);
     let (pager, desk) = (phone(&cluster, "1003", 440), phone(&cluster, "1004", 620));
     let (speaker, office) = (baresip(&cluster, "1005"), phone(&cluster, "1007", 700));
@@ -195,7 +195,7 @@ fn intercom_is_two_way_and_a_page_survives_its_node() {
 
 #[test]
 fn emergency_calls_override_blocklist_and_duration_and_need_no_quorum() {
-    let mut cluster = start("max_call_s = 2");
+    let mut cluster = start(3, "max_call_s = 2");
     let (server, psap, depot) = (cluster.service(0), carrier(), phone(&cluster, "1030", 440));
     assert!(cli(&cluster, "blocklist add 030555* anonymous").contains("+4930555*"));
     assert_eq!(
@@ -282,7 +282,7 @@ fn assert_scope_holds(cluster: &Cluster) {
 
 #[test]
 fn an_outage_notice_survives_its_node_and_the_caller_is_called_back() {
-    let mut cluster = start("");
+    let mut cluster = start(3, "");
     let (server, customer, _agent) = (cluster.service(0), carrier(), baresip(&cluster, "1006"));
     cli(&cluster, "agent sign-in a6");
     let file = cluster.site_folder().join("hold.wav");

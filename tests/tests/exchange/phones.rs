@@ -13,7 +13,7 @@ const SOON: Duration = Duration::from_secs(10);
 
 /// Three agents, two of whom have the language skill that the queue requires.
 fn start() -> Cluster {
-    Cluster::start_with("basic.toml", |folder| {
+    Cluster::single_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
         let text = std::fs::read_to_string(&file).expect("the site is there");
         let rule = "music = \"hold.wav\"\nskills = \"lang>=2\"\n";

@@ -35,7 +35,7 @@ fn write_users(folder: &Path) {
 }
 
 #[test]
-#[ignore = "ten thousand phones, on an otherwise idle machine; make test-long runs it"]
+#[ignore = "make test-long PART=load"]
 fn ten_thousand_phones_are_back_in_half_a_minute() {
     let cluster = Cluster::start_with("takeover.toml", write_users);
     let logins = logins();

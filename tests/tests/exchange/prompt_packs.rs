@@ -55,7 +55,7 @@ fn add_pack(directory: &Path) {
 
 #[test]
 fn queue_and_voicemail_play_the_pack() {
-    let cluster = Cluster::start_with("basic.toml", add_pack);
+    let cluster = Cluster::single_with("basic.toml", add_pack);
     let phone = Phone::new(
         [127, 0, 0, 93].into(),
         "1003",

@@ -140,6 +140,7 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn survivor_reports_the_outage_by_mail_and_in_its_checks() {
     let mut inbox = None;
     let mut cluster = Cluster::start_in("basic.toml", |_| {

@@ -56,6 +56,7 @@ fn record(cluster: &Cluster, from: &str, to: &str) -> Value {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn forwards_set_at_a_phone_outlive_the_node_that_took_them() {
     let mut cluster = Cluster::start("basic.toml");
     let caller = phone(&cluster, "1003", 440);
@@ -115,7 +116,7 @@ fn with_group(site: &std::path::Path) {
 }
 
 #[test]
-#[ignore = "its parts have shorter tests; make show D=ring-group runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn ring_group_rings_in_turn_and_leads_to_a_queue() {
     let cluster = Cluster::start_with("basic.toml", with_group);
     let caller = phone(&cluster, "1003", 440);
@@ -137,7 +138,7 @@ fn ring_group_rings_in_turn_and_leads_to_a_queue() {
 }
 
 #[test]
-#[ignore = "its parts have shorter tests; make show D=dial runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn command_rings_the_extension_and_then_the_other_side() {
     let cluster = Cluster::start("basic.toml");
     let caller = phone(&cluster, "1003", 440);
@@ -171,7 +172,7 @@ fn command_rings_the_extension_and_then_the_other_side() {
 
 #[test]
 fn second_caller_finds_a_phone_busy_that_takes_one_call() {
-    let cluster = Cluster::start_with("basic.toml", |site| {
+    let cluster = Cluster::single_with("basic.toml", |site| {
         let path = site.join("basic.toml");
         let text = std::fs::read_to_string(&path).expect("the site");
         let door = "\n[[extension]]\nrange = \"1030\"\ncall_waiting = false\n";

@@ -38,7 +38,7 @@ fn immediate_reconnect_reaches_the_next_holder() {
         })
     };
     if tables().is_none() {
-        println!("NOT SEEN: nftables needs root");
+        strowger_tests::prerequisite::missing("root, for nftables");
         return;
     }
     eventually(SOON, "each node has its table", || {
@@ -62,7 +62,7 @@ fn immediate_reconnect_reaches_the_next_holder() {
 }
 
 #[test]
-#[ignore = "installs Linphone; make show D=linphone-crash runs it"]
+#[ignore = "make test-long PART=interop"]
 fn linphone_over_tls_rings_within_five_seconds_of_a_crash() {
     let Some(softphones) = Softphones::install() else {
         return;

@@ -210,6 +210,7 @@ fn stored(cluster: &Cluster, node: u64, id: &str) -> Option<PathBuf> {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn a_new_copy_is_made_when_a_node_is_removed() {
     let mut cluster = Cluster::start_with("basic.toml", records);
     let address = held_by(&cluster, cluster.leader());
@@ -297,7 +298,7 @@ fn is_complete(cluster: &Cluster, record: &Value, has_moved: bool, outage: Durat
 }
 
 #[test]
-#[ignore = "two hundred calls at once; make test-long runs it"]
+#[ignore = "make test-long PART=load"]
 fn two_hundred_recorded_calls_outlive_a_kill() {
     let mut cluster = Cluster::start_with("takeover.toml", records_the_device);
     let victim = cluster.leader();

@@ -160,7 +160,7 @@ fn dispositions(cluster: &Cluster, from: &str, records: usize) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "its parts have shorter tests; make show D=redial runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn caller_who_calls_again_soon_keeps_the_position() {
     let mut cluster = start();
     let cast = Cast::new(&cluster);
@@ -183,6 +183,7 @@ fn caller_who_calls_again_soon_keeps_the_position() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn kept_position_outlives_its_node() {
     let mut cluster = start();
     let cast = Cast::new(&cluster);

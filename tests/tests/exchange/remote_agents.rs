@@ -293,13 +293,13 @@ fn call_agent_at_home(blocks_udp: bool) {
 }
 
 #[test]
-#[ignore = "installs a browser"]
+#[ignore = "make test-long PART=browser"]
 fn agent_behind_nat_talks_through_failover() {
     call_agent_at_home(false);
 }
 
 #[test]
-#[ignore = "installs a browser"]
+#[ignore = "make test-long PART=browser"]
 fn agent_without_udp_talks_through_turn() {
     call_agent_at_home(true);
 }

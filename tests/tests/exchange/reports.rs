@@ -205,7 +205,7 @@ fn every_count_links_to_its_calls_within_the_readers_scope() {
 }
 
 #[test]
-#[ignore = "installs a browser"]
+#[ignore = "make test-long PART=browser"]
 fn supervisor_follows_a_figure_to_its_recording() {
     let Some(program) = browser::install() else {
         return;

@@ -39,8 +39,8 @@ name = "all"
 scorecard = "service"
 "#;
 
-fn start() -> Cluster {
-    Cluster::start_with("customers.toml", |directory| {
+fn start(nodes: u8) -> Cluster {
+    Cluster::sized_with(nodes, "customers.toml", |directory| {
         let file = directory.join("customers.toml");
         let site = fs::read_to_string(&file).expect("readable");
         let site = site.replace(
@@ -105,7 +105,7 @@ fn sampled_conversation(cluster: &Cluster, agent: &Api) -> String {
 
 #[test]
 fn a_conversation_is_sampled_scored_disputed_reported_and_erased() {
-    let cluster = start();
+    let cluster = start(1);
     let admin = cluster.api(1);
     let [agent, client, sales] = [
         "agent --agent a1",
@@ -196,9 +196,9 @@ fn a_conversation_is_sampled_scored_disputed_reported_and_erased() {
 }
 
 #[test]
-#[ignore = "kills a node and restores a backup"]
+#[ignore = "make test-long PART=scenarios"]
 fn a_review_survives_a_node_failure_and_a_restore() {
-    let mut cluster = start();
+    let mut cluster = start(3);
     let agent = cluster
         .api(1)
         .with_token(&token(&cluster, "agent --agent a1"));
@@ -272,7 +272,7 @@ fn a_call_is_reviewed_calibrated_and_acknowledged_in_the_browser() {
         return;
     };
     browser::axe_source();
-    let cluster = start();
+    let cluster = start(1);
     let phone = Phone::new(
         [127, 0, 0, 67].into(),
         "1001",

@@ -227,7 +227,7 @@ fn with_trunks(more: &str, act: impl FnOnce(&mut Cluster, Phones)) {
 }
 
 #[test]
-#[ignore = "fetches Asterisk and Kamailio; make show D=secure-trunks runs it"]
+#[ignore = "make test-long PART=interop"]
 fn phones_behind_encrypted_trunks_talk_while_a_node_dies() {
     with_trunks("", talk_and_kill);
 }

@@ -219,7 +219,7 @@ const COLD_MAX: Duration = Duration::from_secs(90 * 60);
 const WARM_MAX: Duration = Duration::from_secs(15 * 60);
 
 #[test]
-#[ignore = "takes an hour; make show D=fresh-clone runs it"]
+#[ignore = "make show D=fresh-clone"]
 fn a_fresh_clone_builds_demonstrates_and_tests() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let clone = folder.path().join("clone");

@@ -64,7 +64,7 @@ fn concurrent_edits_all_survive_and_a_stale_file_does_not_undo_them() {
 
 #[test]
 fn a_supervisor_lends_edits_and_hires_in_the_console() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     run(&cluster, "queue add sales");
     run(
         &cluster,

@@ -103,7 +103,7 @@ fn heard(socket: &UdpSocket, within: Duration) -> usize {
 
 #[test]
 fn stranger_without_ack_hears_nothing_and_call_stays_private() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let server = cluster.service(0);
     let victim = socket(71);
     let forged = Stranger::call(70, server, &victim);

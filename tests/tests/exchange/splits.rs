@@ -288,6 +288,7 @@ fn node_cut_off_keeps_its_calls_and_takes_no_new_ones() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn hold_that_was_not_committed_has_no_effect() {
     let Some(cluster) = Apart::start(site().text(), &passwords()) else {
         return;
@@ -319,6 +320,7 @@ fn hold_that_was_not_committed_has_no_effect() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn observations_of_separated_nodes_are_merged() {
     let Some(cluster) = Apart::start(site().text(), &passwords()) else {
         return;
@@ -580,6 +582,7 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn a_host_that_falls_silent_is_taken_over_and_steps_back_in() {
     let Some(cluster) = Apart::start(site().text(), &passwords()) else {
         return;

@@ -246,7 +246,7 @@ fn are_asked_again(mut silent: Vec<&Caller>, killed_at: Instant) {
 }
 
 #[test]
-#[ignore = "half a minute; make show D=steps runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn callers_at_every_kind_of_step_are_asked_again() {
     let (mut cluster, asked) = exchange();
     let victim = cluster.leader();

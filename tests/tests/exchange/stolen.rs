@@ -114,7 +114,7 @@ fn an_answer_that_crosses_the_cancel_costs_a_minute() {
 }
 
 #[test]
-#[ignore = "a minute of calls; make test-long runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn stolen_password_gets_no_call_beyond_the_limits() {
     let limits = format!("calls_out = {AT_ONCE}\ncalls_per_hour = {PER_HOUR}\n");
     let mut cluster = start(&limits);

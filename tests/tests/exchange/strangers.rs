@@ -437,7 +437,7 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
 #[test]
 fn carrier_gets_through_among_calls_forged_in_its_name() {
     // With 200 pairs of ports, a trunk of 30 channels has 50 places for calls without ACK.
-    let cluster = Cluster::start_in("forged.toml", |_| {
+    let cluster = Cluster::sized_in(1, "forged.toml", |_| {
         vec![("STROWGER__LISTEN__RTP".into(), "20000-20399".into())]
     });
     let server = cluster.service(0);
@@ -468,7 +468,7 @@ fn carrier_gets_through_among_calls_forged_in_its_name() {
 
 #[test]
 fn hidden_number_is_recorded_and_shown_to_no_phone() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let server = cluster.service(0);
     let ip = server.ip();
     let address = "127.0.3.9".parse().expect("an address");

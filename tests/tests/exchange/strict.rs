@@ -64,6 +64,7 @@ fn one_record(cluster: &Apart, number: &str) {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn phones_that_refuse_the_move_are_asked_again_or_ended() {
     let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
         return;
@@ -134,7 +135,7 @@ fn phones_that_refuse_the_move_are_asked_again_or_ended() {
 }
 
 #[test]
-#[ignore = "half a minute; make show D=apart-unheard runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn phone_that_never_hears_of_the_move_is_given_up() {
     let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
         return;
@@ -157,6 +158,7 @@ fn phone_that_never_hears_of_the_move_is_given_up() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn phone_busy_with_offer_of_dead_node_is_asked_again() {
     let Some(mut cluster) = Apart::start(site().text(), &passwords()) else {
         return;

@@ -150,6 +150,7 @@ fn emergency_call_and_callback_work_without_quorum() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn journal_survives_a_crash_during_the_call() {
     let (mut cluster, psap, phone) = start();
     let service = service_of(&cluster, 1);

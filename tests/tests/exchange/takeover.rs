@@ -46,7 +46,7 @@ fn one_record(api: &Api, number: &str, disposition: &str) {
 }
 
 #[test]
-#[ignore = "its parts have shorter tests; make show D=takeover runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn calls_in_every_state_outlive_their_node() {
     let mut cluster = Cluster::start("basic.toml");
     let victim = cluster.leader();
@@ -207,7 +207,7 @@ fn gaps_of_a_kill(cluster: &mut Cluster, victim: u64, calls: usize) -> Vec<f64> 
 }
 
 #[test]
-#[ignore = "its parts have shorter tests; make show D=drain runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn a_node_is_taken_out_of_service_under_calls_and_comes_back() {
     const CALLS: usize = 20;
     let mut cluster = Cluster::start("takeover.toml");
@@ -381,7 +381,7 @@ fn a_node_that_stands_still_steps_back_in() {
 }
 
 #[test]
-#[ignore = "measures on an otherwise idle machine; make test-long runs it"]
+#[ignore = "make test-long PART=load"]
 fn how_long_a_hundred_calls_hear_nothing_when_their_node_dies() {
     let asked = std::env::var("STROWGER_CALLS").ok();
     let calls = asked.and_then(|text| text.parse().ok()).unwrap_or(CALLS);
@@ -428,6 +428,7 @@ fn how_long_a_hundred_calls_hear_nothing_when_their_node_dies() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn phone_whose_answer_was_lost_is_not_taken_for_busy() {
     let mut cluster = Cluster::start("basic.toml");
     let victim = cluster.leader();

@@ -45,7 +45,7 @@ fn await_mail(mailbox: &Receiver<Vec<String>>, subject: &str) {
 #[test]
 fn breaches_lead_to_their_calls_and_a_canary_rolls_back_across_a_failover() {
     let mut mailbox = None;
-    let mut cluster = Cluster::sample_with_history(|| {
+    let mut cluster = Cluster::sample_with_history(3, || {
         let (server, messages) = mail_server();
         mailbox = Some(messages);
         let keys = [("SERVER", server), ("FROM", "pbx@example.com".to_owned())];

@@ -361,10 +361,48 @@ fn documents_name_make_targets_that_exist() {
 }
 
 #[test]
+fn every_ignored_test_names_the_make_target_that_runs_it() {
+    let read = |name: &str| std::fs::read_to_string(repository().join(name)).expect(name);
+    let (makefile, demonstrations) = (read("Makefile"), read("tests/demonstrations"));
+    let parts = makefile
+        .lines()
+        .find_map(|line| line.strip_prefix("PARTS := "));
+    let parts = words(parts.expect("the parts of test-long"));
+    let mut wrong = Vec::new();
+    for (path, text) in texts(&[".rs"]) {
+        let lines: Vec<&str> = text.lines().map(str::trim).collect();
+        for pair in lines
+            .windows(2)
+            .filter(|pair| pair[0].starts_with("#[ignore"))
+        {
+            let command = pair[0].split(['"', ';', ',']).nth(1).unwrap_or_default();
+            let signature = pair[1].split_once("fn ").map_or("", |(_, rest)| rest);
+            let test = signature.split('(').next().unwrap_or_default();
+            let is_run = match command.split([' ', '=']).collect::<Vec<_>>()[..] {
+                ["make", "test-long", "PART", part] => parts.contains(part),
+                ["make", "show", "D", name] => demonstrations.lines().any(|line| {
+                    line.starts_with(&format!("{name}|")) && line.contains(&format!("{test}|"))
+                }),
+                ["make", "test"] => test == "child_node",
+                ["make", target] => makefile.contains(&format!("--ignored-by 'make {target}'")),
+                _ => false,
+            };
+            if test.is_empty() || !is_run {
+                wrong.push(format!("{path}: {} {test}", pair[0]));
+            }
+        }
+    }
+    assert!(
+        wrong.is_empty(),
+        "write \"make test-long PART=NAME\" above the function: {wrong:#?}"
+    );
+}
+
+#[test]
 fn every_demonstration_is_a_test() {
     let list = std::fs::read_to_string(repository().join("tests/demonstrations"));
     let list = list.expect("make show reads it");
-    let mut count = 0;
+    let (mut count, files) = (0, files());
     for line in list
         .lines()
         .filter(|line| !line.starts_with('#') && !line.is_empty())
@@ -392,8 +430,10 @@ fn every_demonstration_is_a_test() {
                     None => (vec![format!("/{folder}.rs")], filter),
                 };
                 let ends_in = |ending: &String| {
-                    let mut files = files().into_iter();
-                    files.find(|path| relative(path).ends_with(ending))
+                    files
+                        .iter()
+                        .find(|path| path.to_string_lossy().ends_with(ending))
+                        .cloned()
                 };
                 let file = endings.iter().find_map(ends_in);
                 (file, format!("fn {filter}("))

@@ -47,8 +47,8 @@ turns = [{ play = "PROMPT" }]
 "#;
 
 /// Agent a2 is recorded, and a1 is the trainee, whose phone is returned.
-fn centre(prompt: &str) -> (Cluster, Phone) {
-    let cluster = Cluster::start_with("basic.toml", |folder| {
+fn centre(nodes: u8, prompt: &str) -> (Cluster, Phone) {
+    let cluster = Cluster::sized_with(nodes, "basic.toml", |folder| {
         let path = folder.join("basic.toml");
         let site =
             std::fs::read_to_string(&path).expect("the fixture") + &SITE.replace("PROMPT", prompt);
@@ -129,7 +129,7 @@ fn first(cluster: &Cluster, path: &str) -> Value {
 
 #[test]
 fn a_job_survives_an_outage_and_its_leader() {
-    let (mut cluster, _) = centre("hello.wav");
+    let (mut cluster, _) = centre(3, "hello.wav");
     let agent = Phone::new(
         [127, 0, 0, 82].into(),
         "1002",
@@ -184,7 +184,7 @@ fn a_job_survives_an_outage_and_its_leader() {
 
 #[test]
 fn a_training_call_is_recorded_scored_and_not_counted() {
-    let (cluster, trainee) = centre("hello.wav");
+    let (cluster, trainee) = centre(1, "hello.wav");
     serve_engine();
     let sign_in = json!({"id": "in", "type": "agent_sign_in", "agent": "a1"});
     cluster
@@ -245,14 +245,16 @@ fn a_training_call_is_recorded_scored_and_not_counted() {
 }
 
 #[test]
-#[ignore = "installs whisper.cpp and a model, and takes a minute of CPU"]
+#[ignore = "make test-long PART=interop"]
 fn whisper_transcribes_a_call() {
     let (code, prefix, error) = programs::run(
         Command::new(programs::repository().join("packaging/setup.sh")).arg("whisper"),
     );
     assert_eq!(code, 0, "{error}");
-    let (cluster, trainee) =
-        centre("Good morning. I would like to speak to the manager about my order.");
+    let (cluster, trainee) = centre(
+        1,
+        "Good morning. I would like to speak to the manager about my order.",
+    );
     run(&cluster, "training call a1 late");
     let call = trainee.incoming(0, SOON).expect("it rings");
     call.audio().set_muted(true);

@@ -37,7 +37,7 @@ fn transfers(cluster: &Cluster, from: &str) -> Vec<(String, String, u64)> {
 
 #[test]
 fn baresip_passes_its_caller_on() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let server: SocketAddr = cluster.service(0);
     let secrets = ["1003", "1004", "1005"].map(|user| cluster.password(user));
     let account = Account {

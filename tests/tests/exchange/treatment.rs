@@ -29,7 +29,7 @@ fn is_speech(samples: &[i16], tones: [u32; 2]) -> bool {
 
 #[test]
 fn waiting_caller_hears_position_and_leaves_by_key() {
-    let cluster = Cluster::start_with("basic.toml", |folder| {
+    let cluster = Cluster::single_with("basic.toml", |folder| {
         tone::write_wav(&folder.join("advert.wav"), ADVERT_HZ, 2);
         let file = folder.join("basic.toml");
         let text = std::fs::read_to_string(&file).expect("the site is there");

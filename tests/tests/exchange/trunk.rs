@@ -182,7 +182,7 @@ fn a_full_trunk_stays_full_and_exact_when_a_node_dies() {
 }
 
 #[test]
-#[ignore = "a minute at full load; make test-long runs it"]
+#[ignore = "make test-long PART=load"]
 fn sixty_channels_are_never_sixty_one() {
     let seconds = Duration::from_secs;
     overload_and_kill("address", seconds(4), seconds(20), seconds(30));

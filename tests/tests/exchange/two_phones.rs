@@ -126,7 +126,7 @@ fn two_baresip_phones_at_different_nodes() {
 }
 
 #[test]
-#[ignore = "its parts have shorter tests; make show D=call-ways runs it"]
+#[ignore = "make test-long PART=scenarios"]
 fn every_way_a_call_between_phones_can_go() {
     let cluster = Cluster::start("basic.toml");
     let address = "127.0.0.73".parse().expect("an address");

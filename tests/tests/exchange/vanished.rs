@@ -92,6 +92,7 @@ fn calls_of_a_machine_without_power_go_on_at_once() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn node_behind_a_rejecting_firewall_rejoins_without_flapping() {
     let Some(cluster) = start() else { return };
     for offset in [1, 0] {
@@ -114,6 +115,7 @@ fn node_behind_a_rejecting_firewall_rejoins_without_flapping() {
 }
 
 #[test]
+#[ignore = "make test-long PART=failover"]
 fn node_that_foresees_a_death_in_vain_leaves_the_calls_alone() {
     let Some(cluster) = start() else { return };
     let owner = cluster.leader();
@@ -142,7 +144,7 @@ fn node_that_foresees_a_death_in_vain_leaves_the_calls_alone() {
 }
 
 #[test]
-#[ignore = "ten minutes, or as many as MINUTES says: `make show D=pauses-200`"]
+#[ignore = "make show D=pauses-200; MINUTES sets the duration"]
 fn busy_machines_that_pause_are_not_declared_dead() {
     let minutes = std::env::var("MINUTES").ok();
     let minutes: u64 = minutes.map_or(10, |minutes| minutes.parse().expect("a number"));

@@ -111,7 +111,7 @@ fn g722_is_kept_where_both_have_it_and_else_transcoded() {
 
 #[test]
 fn queue_calls_use_the_best_common_codec() {
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let (host, server) = (
         "127.0.0.93".parse().expect("an address"),
         cluster.service(0),

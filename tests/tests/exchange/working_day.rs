@@ -20,7 +20,7 @@ const LAPTOP: (u32, u32) = (1366, 680);
 const PASSWORD: &str = "violet tram ladder";
 
 #[test]
-#[ignore = "installs a browser"]
+#[ignore = "make test-long PART=browser"]
 fn new_agent_handles_a_call_across_a_node_failure() {
     let Some(chromium) = browser::install() else {
         return;

@@ -36,7 +36,7 @@ impl Talk {
             .contains(OF_SERVICE | CapabilitySet::SYS_ADMIN)
             || !is_whole_root
         {
-            println!("left out: only root may load programs into the kernel");
+            strowger_tests::prerequisite::missing("root, to load eBPF programs");
             return None;
         }
         unshare(CloneFlags::CLONE_NEWNET).expect("root may");

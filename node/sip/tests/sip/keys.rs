@@ -152,7 +152,7 @@ async fn each_key_in_an_info_arrives_once_despite_losses() {
 }
 
 #[tokio::test]
-#[ignore = "takes a minute; make test-long runs it"]
+#[ignore = "make test-long PART=crates"]
 async fn ten_thousand_keys_in_infos_arrive_once() {
     each_arrives_once(10_000).await;
 }

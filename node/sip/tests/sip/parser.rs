@@ -154,7 +154,7 @@ fn edits(state: &mut u64) -> Vec<(u16, u8, u8)> {
 }
 
 #[test]
-#[ignore = "some minutes; make test-long runs it"]
+#[ignore = "make test-long PART=crates"]
 fn changed_messages_end_nothing_and_leave_nothing() {
     let messages = [corpus(), corpus_of("tests/torture-ipv6")].concat();
     let (mut state, mut before, mut accepted) = (1, 0, 0);

@@ -11,6 +11,7 @@ fn installed() -> bool {
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .status()
+        .inspect_err(|_| strowger_tests::prerequisite::missing("SIPp"))
         .is_ok()
 }
 

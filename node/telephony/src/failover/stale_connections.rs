@@ -170,7 +170,7 @@ mod tests {
         let (lost, remote) = server.accept().expect("the phone has connected");
         // Our end vanishes without a word, as with its machine.
         if let Err(why) = setsockopt(&lost, sockopt::TcpRepair, &1) {
-            println!("NOT SEEN: a connection cannot vanish here ({why}); run this as root");
+            strowger_tests::prerequisite::missing(format!("root, for TCP_REPAIR ({why})"));
             return;
         }
         drop(lost);

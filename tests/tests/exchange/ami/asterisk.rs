@@ -58,7 +58,7 @@ const ORDERED: [(&str, &str); 14] = [
 
 #[test]
 fn calls_match_asterisks_trace() {
-    let cluster = start();
+    let cluster = start(1);
     let phones = Phones::of(&cluster);
     compare(
         "Strowger",
@@ -100,11 +100,11 @@ fn calls_match_asterisks_trace() {
 }
 
 #[test]
-#[ignore = "downloads Asterisk, panoramisk and asterisk-manager"]
+#[ignore = "make test-long PART=interop"]
 fn libraries_see_the_same_on_both() {
     let package = Unpacked::new("asterisk").expect("Asterisk");
     super::install_libraries();
-    let cluster = start();
+    let cluster = start(1);
     let files = [
         "manager.conf",
         "queues.conf",

@@ -164,7 +164,7 @@ fn changes_of_the_site_disturb_no_call() {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "make chaos"]
 fn a_thousand_changes_of_the_site_disturb_no_call() {
     let calls = asked("STROWGER_CALLS").unwrap_or(100);
     run(1_000, calls, asked("SEED").unwrap_or_else(any_seed));

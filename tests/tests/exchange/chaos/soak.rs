@@ -125,7 +125,7 @@ impl fmt::Display for Held {
 }
 
 #[test]
-#[ignore = "takes an hour; make soak runs it"]
+#[ignore = "make soak"]
 fn an_hour_of_kills_leaves_nothing_behind() {
     let seed = asked("SEED").unwrap_or_else(any_seed);
     let minutes = asked("MINUTES").unwrap_or(60);

@@ -44,7 +44,6 @@ fn submit(page: &mut Browser, field: &str, text: &str) {
 }
 
 #[test]
-#[ignore = "installs a browser"]
 fn visitor_and_agent_chat_across_a_node_failure() {
     let Some(chromium) = browser::install() else {
         return;
@@ -156,7 +155,7 @@ fn transfer(cluster: &Cluster, agent: &mut Browser) {
 }
 
 #[test]
-#[ignore = "installs a browser"]
+#[ignore = "make test-long PART=browser"]
 fn widget_never_blocks_the_page() {
     let Some(chromium) = browser::install() else {
         return;

@@ -6,7 +6,7 @@ use super::{ACCOUNT, PASSWORD, Provider, SOON, configure, mail};
 use crate::agent_page::page;
 
 #[test]
-#[ignore = "installs a browser"]
+#[ignore = "make test-long PART=browser"]
 fn agent_sees_the_delivery_status_of_replies_and_new_mail() {
     let Some(chromium) = browser::install() else {
         return;

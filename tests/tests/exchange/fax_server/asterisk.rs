@@ -39,10 +39,10 @@ exten => _9X,1,Set(FAXOPT(ecm)=${EXTEN:-1})
 ";
 
 #[test]
-#[ignore = "downloads Asterisk; takes a minute"]
+#[ignore = "make test-long PART=interop"]
 fn pages_are_pixel_identical_both_ways() {
     let package = Unpacked::new("asterisk").expect("Asterisk");
-    let (cluster, _) = start("libspandsp.so.2");
+    let (cluster, _) = start(1, "libspandsp.so.2");
     let bitmaps = pages::bitmaps(2, 1_000);
     fs::write(cluster.dir().join("fax.tiff"), pages::tiff(&bitmaps)).expect("written");
     let dial_plan = DIAL_PLAN.replace("DIRECTORY", &cluster.dir().display().to_string());

@@ -300,7 +300,7 @@ fn connects_too_early(
 }
 
 #[test]
-#[ignore = "installs phones of other makers; make show D=transfers runs it"]
+#[ignore = "make test-long PART=interop"]
 fn phones_of_three_makers_pass_calls_on() {
     // Before the cluster, whose network leads nowhere else.
     let Some(softphones) = Softphones::install() else {
@@ -339,7 +339,7 @@ fn talk_in_secret(exchange: &Exchange, caller: &mut Desk, called: &mut Desk) -> 
 }
 
 #[test]
-#[ignore = "installs phones of other makers; make show D=secure-phones runs it"]
+#[ignore = "make test-long PART=interop"]
 fn encrypted_phones_of_three_makers_talk_while_a_node_dies() {
     let Some(softphones) = Softphones::install() else {
         return;

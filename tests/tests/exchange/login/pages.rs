@@ -16,11 +16,10 @@ fn submit(page: &mut Browser, fields: &[(&str, &str)], result: &str) {
 }
 
 #[test]
-#[ignore = "installs a browser"]
 fn a_user_accepts_an_invitation_enables_totp_and_logs_in() {
     let program = browser::install().expect("Chromium");
     browser::axe_source();
-    let cluster = Cluster::start("basic.toml");
+    let cluster = Cluster::single("basic.toml");
     let page = &mut Browser::start(&program, (1_366, 768));
     page.open(&cli(&cluster, "user add sue --role supervisor"));
     page.shows(SOON, "New password");

@@ -156,7 +156,7 @@ fn check_adherence(cluster: &Cluster) {
 
 #[test]
 fn own_history_gives_the_forecast_and_the_need() {
-    let cluster = Cluster::sample_with_history(Vec::new);
+    let cluster = Cluster::sample_with_history(1, Vec::new);
     let list = |line: &str| cluster.command_list(&line.split(' ').collect::<Vec<_>>());
     let sum = |rows: &[Value], field: &str| {
         rows.iter()

@@ -311,7 +311,7 @@ fn all_call(cluster: &mut Cluster, parties: &mut [Party]) {
 }
 
 #[test]
-#[ignore = "installs and fetches six programs; make show D=secure-all runs it"]
+#[ignore = "make test-long PART=interop"]
 fn each_of_six_makers_calls_each_other_one() {
     // Before the cluster starts, because its network has no way out.
     let Some((softphones, browser)) = Softphones::install().zip(browser::install()) else {

@@ -310,7 +310,7 @@ impl Remote for Smsc {
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "make test-long PART=scenarios"]
 fn a_thousand_texts_survive_node_kills() {
     let (mut cluster, smsc) = with_accounts(&[("main", "")]);
     channel_failover::run(&mut cluster, "sms", smsc);

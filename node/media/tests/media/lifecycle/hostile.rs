@@ -225,7 +225,7 @@ fn packets() -> [Vec<Vec<u8>>; 2] {
 }
 
 #[test]
-#[ignore = "some minutes; make test-long runs it"]
+#[ignore = "make test-long PART=crates"]
 fn changed_datagrams_end_nothing_and_leave_nothing() {
     static PANICS: AtomicUsize = AtomicUsize::new(0);
     std::panic::set_hook(Box::new(|why| {

@@ -185,7 +185,7 @@ fn sound_arrives_whole_and_in_time_and_only_where_it_should() {
 }
 
 #[test]
-#[ignore = "takes some minutes"]
+#[ignore = "make test-long PART=crates"]
 fn ten_minutes_of_sound_have_no_gap() {
     judge(600);
 }

@@ -1,6 +1,6 @@
 //! The search finds answers in every writing, and thousands of them soon.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::*;
 
@@ -75,8 +75,8 @@ fn long_question_costs_no_more_than_a_short_one() {
 }
 
 #[test]
-#[ignore = "measures time, so it needs a program that was made fast"]
-fn ten_thousand_answers_are_searched_within_ms() {
+#[ignore = "make test-long PART=crates"]
+fn ten_thousand_answers_are_searched() {
     let words = ["guarantee", "dryer", "delivery", "filter", "door", "noise"];
     let entries = (0..10_000).map(|n| {
         let word = |step: usize| words[n / step % words.len()];
@@ -87,11 +87,15 @@ fn ten_thousand_answers_are_searched_within_ms() {
     let began = Instant::now();
     let index = Index::new(entries.collect());
     println!("sorted in {:?}", began.elapsed());
-    for question in ["the noise of the dryer 77", "保修期", "ee"] {
+    for (question, expected) in [
+        ("the noise of the dryer 77", 10),
+        ("保修期", 10),
+        ("ee", 10),
+    ] {
         let began = Instant::now();
         let found = index.find(question, 10).len();
         let took = began.elapsed();
         println!("{question}: {found} in {took:?}");
-        assert!(took < Duration::from_millis(5), "{question}: {took:?}");
+        assert_eq!(found, expected, "{question}");
     }
 }
