@@ -169,7 +169,7 @@ mod tests {
             });
             let error = Line::try_parse_from(words).err()?;
             let is_fine = match error.kind() {
-                ErrorKind::DisplayHelp => true,
+                ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => true,
                 ErrorKind::MissingRequiredArgument
                 | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => one.is_mention,
                 _ => false,

@@ -18,32 +18,33 @@ const OF_AGENTS: [&str; 9] = [
 const LENGTH_MAX: usize = 8;
 
 macro_rules! codes {
-    ($($name:ident $example:literal $meaning:literal;)*) => {
+    ($($name:ident since $level:literal $example:literal $meaning:literal;)*) => {
         pub(super) const CODES: &[CodeKey] = &[$(
             CodeKey::text(stringify!($name), $example, $meaning, |_, codes, text| {
                 codes.$name = one(text)?;
                 Ok(())
-            }).since(1)
+            })
+            .since($level)
             .shown(|codes| codes.$name.clone()),
         )*];
     };
 }
 
 codes! {
-    forward_none "\"*70\"" "cancel all call forwarding";
-    forward_always "\"*71\"" "unconditional call forwarding: dial the code and a destination, or the code alone to cancel";
-    forward_busy "\"*72\"" "call forwarding on busy";
-    forward_no_answer "\"*73\"" "call forwarding on no answer";
-    forward_unreachable "\"*74\"" "call forwarding when unreachable";
-    dnd_on "\"*78\"" "turn on do not disturb (DND)";
-    dnd_off "\"*79\"" "turn off DND";
-    pickup "\"*8\"" "group call pickup; followed by an extension, directed pickup";
-    intercom "\"*60\"" "followed by an extension, [intercom](../operators/paging.md): call it with auto-answer. Off by default";
-    transfer "\"*2\"" "attended transfer: during a call, dial the code and the number to consult";
-    join "\"*3\"" "during a consult, start a three-way conference";
-    record "\"*4\"" "during a call, start, pause or resume recording, if the recording policy allows";
-    messages "\"*97\"" "retrieve voicemail; from another phone, follow the code with the extension";
-    next_task "\"*10\"" "dial the agent's next [campaign](../supervisors/campaigns.md) call";
+    forward_none since 1 "\"*70\"" "cancel all call forwarding";
+    forward_always since 1 "\"*71\"" "unconditional call forwarding: dial the code and a destination, or the code alone to cancel";
+    forward_busy since 1 "\"*72\"" "call forwarding on busy";
+    forward_no_answer since 1 "\"*73\"" "call forwarding on no answer";
+    forward_unreachable since 1 "\"*74\"" "call forwarding when unreachable";
+    dnd_on since 1 "\"*78\"" "turn on do not disturb (DND)";
+    dnd_off since 1 "\"*79\"" "turn off DND";
+    pickup since 1 "\"*8\"" "group call pickup; followed by an extension, directed pickup";
+    intercom since 2 "\"*60\"" "followed by an extension, [intercom](../operators/paging.md): call it with auto-answer. Off by default";
+    transfer since 1 "\"*2\"" "attended transfer: during a call, dial the code and the number to consult";
+    join since 1 "\"*3\"" "during a consult, start a three-way conference";
+    record since 1 "\"*4\"" "during a call, start, pause or resume recording, if the recording policy allows";
+    messages since 1 "\"*97\"" "retrieve voicemail; from another phone, follow the code with the extension";
+    next_task since 1 "\"*10\"" "dial the agent's next [campaign](../supervisors/campaigns.md) call";
 }
 
 /// The codes that count only in a talk, each with the name of its key.

@@ -57,7 +57,7 @@ pub struct NewestKey {
     pub name: &'static str,
     /// Its level.
     pub level: u32,
-    /// File, line and column.
+    /// File and line.
     pub place: String,
 }
 
@@ -192,7 +192,7 @@ words!(
 );
 
 impl<S> SiteKey<S> {
-    const fn new(
+    const fn declare(
         name: &'static str,
         example: &'static str,
         meaning: &'static str,
@@ -218,7 +218,7 @@ impl<S> SiteKey<S> {
         example: &'static str,
         meaning: &'static str,
     ) -> NeedsLevel<S> {
-        Self::new(name, example, meaning, Value::Apart)
+        Self::declare(name, example, meaning, Value::Apart)
     }
 
     /// A whole number within `range`.
@@ -229,7 +229,7 @@ impl<S> SiteKey<S> {
         meaning: &'static str,
         field: fn(&mut S) -> &mut dyn Number,
     ) -> NeedsLevel<S> {
-        Self::new(name, example, meaning, Value::Number(range, 1, field))
+        Self::declare(name, example, meaning, Value::Number(range, 1, field))
     }
 
     /// Whole seconds within `range`, for a field that holds milliseconds.
@@ -240,7 +240,7 @@ impl<S> SiteKey<S> {
         meaning: &'static str,
         field: fn(&mut S) -> &mut dyn Number,
     ) -> NeedsLevel<S> {
-        Self::new(name, example, meaning, Value::Number(range, 1_000, field))
+        Self::declare(name, example, meaning, Value::Number(range, 1_000, field))
     }
 
     /// True or false.
@@ -250,7 +250,7 @@ impl<S> SiteKey<S> {
         meaning: &'static str,
         field: fn(&mut S) -> &mut bool,
     ) -> NeedsLevel<S> {
-        Self::new(name, example, meaning, Value::Flag(field))
+        Self::declare(name, example, meaning, Value::Flag(field))
     }
 
     /// One of the words of an enum, such as a [`Strategy`].
@@ -260,7 +260,7 @@ impl<S> SiteKey<S> {
         meaning: &'static str,
         field: fn(&mut S) -> &mut dyn Word,
     ) -> NeedsLevel<S> {
-        Self::new(name, example, meaning, Value::Word(field))
+        Self::declare(name, example, meaning, Value::Word(field))
     }
 
     /// A sound: its file, or a text that is spoken. Commands send the file if the key stands in
@@ -271,7 +271,7 @@ impl<S> SiteKey<S> {
         meaning: &'static str,
         field: fn(&mut S) -> &mut Option<BlobId>,
     ) -> NeedsLevel<S> {
-        Self::new(name, example, meaning, Value::Sound(field))
+        Self::declare(name, example, meaning, Value::Sound(field))
     }
 
     /// A text.
@@ -281,7 +281,7 @@ impl<S> SiteKey<S> {
         meaning: &'static str,
         read: Read<S, At<String>>,
     ) -> NeedsLevel<S> {
-        Self::new(name, example, meaning, Value::Text(read))
+        Self::declare(name, example, meaning, Value::Text(read))
     }
 
     /// A list of texts.
@@ -291,7 +291,7 @@ impl<S> SiteKey<S> {
         meaning: &'static str,
         read: Read<S, Vec<At<String>>>,
     ) -> NeedsLevel<S> {
-        Self::new(name, example, meaning, Value::Texts(read))
+        Self::declare(name, example, meaning, Value::Texts(read))
     }
 
     /// A value that `read` takes from the section.
@@ -301,7 +301,7 @@ impl<S> SiteKey<S> {
         meaning: &'static str,
         read: fn(&mut Reading<'_>, &mut S, &mut Part<'_, '_>) -> Result<(), Fault>,
     ) -> NeedsLevel<S> {
-        Self::new(name, example, meaning, Value::Own(read))
+        Self::declare(name, example, meaning, Value::Own(read))
     }
 
     /// How the list of changes shows the value. Numbers, flags, words and sounds are shown without this

@@ -759,7 +759,7 @@ pub(super) mod tests {
         assert_eq!(newest(site).level, 1);
         let key = newest(&format!("{site}max_call_s = 600\n"));
         assert_eq!((key.name, key.level), ("max_call_s", 2));
-        assert!(key.place.starts_with("site.toml:6:"), "{key:?}");
+        assert_eq!(key.place, "site.toml:6");
     }
 
     #[test]

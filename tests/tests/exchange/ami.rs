@@ -23,7 +23,7 @@ const CALLER: &str = "+4940555777";
 
 #[test]
 fn tokens_scopes_and_call_control() {
-    let cluster = start(1);
+    let cluster = start();
     let phones = Phones::of(&cluster);
     let mut admin = Client::login(follower(&cluster), cluster.token());
     scopes(&cluster, &phones, &mut admin);
@@ -194,7 +194,7 @@ fn logins(cluster: &Cluster) {
 #[test]
 #[ignore = "make test-long PART=scenarios"]
 fn a_slow_reader_is_disconnected() {
-    let cluster = start(1);
+    let cluster = start();
     let mut other = Client::login(cluster.service(0).ip(), cluster.token());
     let mut slow = TcpStream::connect((cluster.service(0).ip(), 5038)).expect("it listens");
     slow.set_write_timeout(Some(TIMEOUT * 2)).expect("a socket");
@@ -212,7 +212,7 @@ fn a_slow_reader_is_disconnected() {
 #[test]
 fn reconnecting_clients_find_the_same_channels() {
     install_libraries();
-    let mut cluster = start(3);
+    let mut cluster = start();
     let phones = Phones::of(&cluster);
     let mut clients =
         LIBRARIES.map(|library| Client::library(library, phones.server.ip(), cluster.token()));
@@ -248,9 +248,9 @@ fn reconnecting_clients_find_the_same_channels() {
     }
 }
 
-fn start(nodes: u8) -> Cluster {
+fn start() -> Cluster {
     let ports = [("AMI", "5038"), ("AMI_TLS", "5039")];
-    Cluster::sized_in(nodes, "ami.toml", |_| {
+    Cluster::start_in("ami.toml", |_| {
         ports
             .map(|(key, port)| (format!("STROWGER__LISTEN__{key}"), port.to_owned()))
             .to_vec()

@@ -213,7 +213,7 @@ fn sessions_survive_a_node_failure_until_revoked() {
 
 #[test]
 fn totp_codes_work_once_and_guessing_is_throttled() {
-    let cluster = Cluster::single("basic.toml");
+    let cluster = Cluster::start("basic.toml");
     let [one, ..] = nodes(&cluster);
     let mut sue = Visitor::accept(&one, &cli(&cluster, "user add sue --role supervisor"));
     let mut other = Visitor::default();
@@ -282,7 +282,7 @@ fn totp_codes_work_once_and_guessing_is_throttled() {
 #[test]
 fn hot_desking_signs_in_on_any_phone_without_recording_the_pin() {
     const PIN: &str = "8305927461";
-    let cluster = Cluster::single("basic.toml");
+    let cluster = Cluster::start("basic.toml");
     let [one, ..] = nodes(&cluster);
     let mut amy = Visitor::accept(&one, &cli(&cluster, "user add amy --agent a1 --number 42"));
     assert_eq!(

@@ -58,7 +58,7 @@ const ORDERED: [(&str, &str); 14] = [
 
 #[test]
 fn calls_match_asterisks_trace() {
-    let cluster = start(1);
+    let cluster = start();
     let phones = Phones::of(&cluster);
     compare(
         "Strowger",
@@ -104,7 +104,7 @@ fn calls_match_asterisks_trace() {
 fn libraries_see_the_same_on_both() {
     let package = Unpacked::new("asterisk").expect("Asterisk");
     super::install_libraries();
-    let cluster = start(1);
+    let cluster = start();
     let files = [
         "manager.conf",
         "queues.conf",
