@@ -175,7 +175,7 @@ standalone:
 # The API documentation of the crates has no broken link, and its examples pass.
 doc:
 	@packaging/setup.sh debug
-	RUSTDOCFLAGS="-D warnings" $(DEV) cargo doc --locked --workspace --no-deps --quiet
+	RUSTDOCFLAGS="-D warnings" $(DEV) cargo doc --locked --workspace --no-deps --keep-going --quiet
 	$(DEV) cargo test --locked --workspace --doc --quiet
 
 # Every dependency has a licence that packaging/deny.toml allows.

@@ -1,4 +1,4 @@
-//! SIP tracing: sorts each message into an in-memory [`Ladder`], and mirrors it to a HEP collector.
+//! SIP tracing: sorts each message into an in-memory ladder, and mirrors it to a HEP collector.
 //!
 //! Calls, phones' registrations, trunks' registrations and OPTIONS have separate buffers, so that none displaces
 //! another.

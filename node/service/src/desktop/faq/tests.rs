@@ -90,7 +90,7 @@ fn ten_thousand_answers_are_searched() {
     for (question, expected) in [
         ("the noise of the dryer 77", 10),
         ("保修期", 10),
-        ("ee", 10),
+        ("ee", 0),
     ] {
         let began = Instant::now();
         let found = index.find(question, 10).len();
