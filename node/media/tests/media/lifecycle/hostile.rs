@@ -160,17 +160,19 @@ impl Browser {
         to
     }
 
-    /// Checks the way. The answers to earlier datagrams may still wait here.
+    /// An ICE connectivity check. Unread responses may have filled the socket's buffer, so it is retransmitted.
     fn proves(&self, to: SocketAddr) {
-        self.socket.send_to(&check(), to).expect("sends");
         let mut buffer = [0; 2_000];
-        loop {
-            let (length, from) = self.socket.recv_from(&mut buffer).expect("an answer");
-            let answer = StunMessage::parse(&buffer[..length]);
-            if from == to && answer.is_ok_and(|one| one.is_successful_binding_response()) {
-                return;
+        for _ in 0..3 {
+            self.socket.send_to(&check(), to).expect("sends");
+            while let Ok((length, from)) = self.socket.recv_from(&mut buffer) {
+                let answer = StunMessage::parse(&buffer[..length]);
+                if from == to && answer.is_ok_and(|one| one.is_successful_binding_response()) {
+                    return;
+                }
             }
         }
+        panic!("no STUN response from {to}");
     }
 
     /// Shakes hands, and returns the datagrams that this takes.

@@ -87,11 +87,7 @@ fn ten_thousand_answers_are_searched() {
     let began = Instant::now();
     let index = Index::new(entries.collect());
     println!("sorted in {:?}", began.elapsed());
-    for (question, expected) in [
-        ("the noise of the dryer 77", 10),
-        ("保修期", 10),
-        ("ee", 0),
-    ] {
+    for (question, expected) in [("the noise of the dryer 77", 10), ("保修期", 10), ("ee", 0)] {
         let began = Instant::now();
         let found = index.find(question, 10).len();
         let took = began.elapsed();
