@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::ClientName;
+use crate::operations::restore_hold::RestoreHold;
 use crate::time::TimeMs;
 
 /// Key of the singletons.
@@ -39,6 +40,9 @@ pub struct MetaRow {
     /// Somebody has saved the key that opens the backups of this exchange.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub key_saved: bool,
+    /// Outbound work that is held since a restore.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub restore_hold: RestoreHold,
     /// The clients at or near their storage quota, with the percentage used.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub storage_alerts: BTreeMap<ClientName, u64>,
@@ -58,6 +62,7 @@ impl Default for MetaRow {
             spoken_ms: 0,
             records_deleted_to: TimeMs(0),
             key_saved: false,
+            restore_hold: RestoreHold::default(),
             storage_alerts: BTreeMap::new(),
             relayed_emergency_at: None,
         }

@@ -208,6 +208,9 @@ pub struct AccountRow {
     pub id: AccountId,
     /// The connector's position in its source, such as UIDVALIDITY and UID.
     pub cursor: Option<String>,
+    /// A restore has moved the cursor back, and the connector has not set it since.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_rewound: bool,
     /// Messages in the outbox.
     pub outbox: u64,
     /// When the first of them is due.

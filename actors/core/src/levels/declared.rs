@@ -2,7 +2,8 @@
 //! recorded listings, so nothing can be added to a sealed level.
 
 /// Fields added to a type of an earlier level, as `("Struct.field", 3)` or `("Enum::Variant.field", 3)`.
-pub(super) const FIELDS: &[(&str, u32)] = &[];
+pub(super) const FIELDS: &[(&str, u32)] =
+    &[("AccountRow.is_rewound", 3), ("MetaRow.restore_hold", 3)];
 
 /// Takes `path::Enum as StoredName { LEVEL: Variant Renamed=StoredName; }`.
 macro_rules! variants {
@@ -143,6 +144,12 @@ variants! {
     crate::operations::removed::RemovedContent as RemovedContent {
         2: Forwarding Usage Phone Token User Progress Hours;
     }
+    crate::operations::restore_hold::HeldWork as HeldWork {
+        3: Campaign Account Callbacks Notifications;
+    }
+    crate::operations::restore_hold::RestoreHoldChange as RestoreHoldChange {
+        3: Begin Resume DiscardCallbacks DiscardNotifications;
+    }
     crate::outbound::compliance::Fate as Fate {
         2: Reserved Ringing Machine Waiting Connected Abandoned;
     }
@@ -244,6 +251,7 @@ variants! {
         2: UserAdd UserChange Review SiteRollback LocalCallEnded Block Unblock Shifts OutageStart
            OutageEnd Target SyntheticDay Fax Conversation WebCallback SecretSet DeadLetters Alarms
            AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
+        3: RestoreHold;
     }
     crate::state::command::CopyNote as CopyNote { 1: Wanted Failed; }
     crate::state::command::CrmChange as CrmChange {

@@ -7,4 +7,5 @@ pub mod event;
 pub mod event_types;
 pub mod progress;
 pub mod removed;
+pub mod restore_hold;
 pub mod rules;

@@ -150,6 +150,8 @@ pub enum Command {
     /// The state begins anew in a cluster founded from a backup. Written once, by the program that
     /// restores the backup, before any node of the new cluster is up.
     Refounded,
+    /// Holds outbound work after a restore, or releases it.
+    RestoreHold(crate::operations::restore_hold::RestoreHoldChange),
     /// The node that was to hold a service address cannot have it.
     /// Observation.
     AddressBarred {

@@ -253,6 +253,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "demo/rules/history",
             "emergency/rules/survivability",
             "operations/rules/removed",
+            "operations/rules/restore_hold",
             "pbx/rules/blf",
             "pbx/rules/business_hours",
             "security/rules/access",

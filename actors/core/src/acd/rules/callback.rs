@@ -16,6 +16,7 @@ use crate::call::{CallRow, Caller, Disposition, PassedOver};
 use crate::ids::{AgentId, CallId, MailboxName, QueueName, RecordingId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
+use crate::operations::restore_hold::HeldWork;
 use crate::pbx::dial_plan::{beyond, emergency_service};
 use crate::site::{Callback, Numbering, QueueSpec, Site};
 use crate::state::{Deadline, Of, State};
@@ -305,7 +306,11 @@ impl State {
             // The caller has left the message in a flow, and is still in that call, or has called again.
             return self.rest_callback(id);
         }
-        if matches!(row.state, CallbackState::Resting { until } if until <= now) {
+        let is_held = self
+            .meta
+            .restore_hold
+            .covers(&HeldWork::Callbacks, id.index());
+        if !is_held && matches!(row.state, CallbackState::Resting { until } if until <= now) {
             row.state = CallbackState::Waiting;
         }
         for passed in &mut row.passed_over {

@@ -137,7 +137,8 @@ impl State {
         if level <= self.meta.feature_level {
             return Reply::Done;
         }
-        if self.level_read().is_none_or(|read| read < level) {
+        // A restored cluster has no nodes yet. Raising it to level 2 stays refused, which is a sealed decision.
+        if self.level_read().map_or(level < 3, |read| read < level) {
             let why = format!("a node does not read feature level {level}");
             return Reply::Refused(Refusal::Conflict(why));
         }

@@ -29,6 +29,17 @@ impl State {
         self.batch.is_continued = !change.is_audited();
         let mut reply = self.message_reply(MessageId::default(), false);
         match change {
+            // A connector may start before its node has applied the hold.
+            Change::Receive(crate::conversation::Inbound {
+                account,
+                cursor: Some(_),
+                ..
+            })
+            | Change::Cursor(account, _)
+                if self.meta.restore_hold.covers_account(&tenant, &account) =>
+            {
+                return Err(Refusal::Stale);
+            }
             Change::Receive(mut new) => {
                 self.unsubscribe_sender(rows, &tenant, &mut new);
                 reply = self.receive_message(rows, &tenant, new)?;
@@ -39,7 +50,8 @@ impl State {
             }
             Change::Sms(change) => self.change_sms(rows, tenant, change)?,
             Change::Cursor(account, cursor) => {
-                self.account_row(&tenant, &account).cursor = Some(cursor)
+                let row = self.account_row(&tenant, &account);
+                (row.cursor, row.is_rewound) = (Some(cursor), false);
             }
             Change::Claim {
                 account,

@@ -185,6 +185,15 @@ impl State {
             .push(Wake::Conversation(Topic::Outbox(row.account.clone())));
     }
 
+    /// When the account's next message is due; `None` if there is none, or the account is held after a restore.
+    pub fn next_claim_at(&self, account: &Of<AccountId>) -> Option<TimeMs> {
+        let is_held = self
+            .meta
+            .restore_hold
+            .covers_account(&account.0, &account.1);
+        self.accounts.get(account)?.next_due.filter(|_| !is_held)
+    }
+
     pub(crate) fn claim_messages(
         &mut self,
         rows: &mut dyn Rows,
@@ -193,7 +202,7 @@ impl State {
         (lease_ms, resend): (u64, bool),
     ) -> Vec<MessageId> {
         let (now, mut claimed) = (self.meta.now, Vec::new());
-        let Some(from) = self.accounts.get(account).and_then(|row| row.next_due) else {
+        let Some(from) = self.next_claim_at(account) else {
             return claimed;
         };
         let page = outbox_page(

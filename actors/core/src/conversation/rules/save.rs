@@ -160,6 +160,7 @@ impl State {
             tenant: tenant.clone(),
             id: id.clone(),
             cursor: None,
+            is_rewound: false,
             outbox: 0,
             next_due: None,
             problems: 0,

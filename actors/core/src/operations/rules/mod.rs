@@ -4,4 +4,5 @@ pub(crate) mod alarms;
 pub(crate) mod dead_letters;
 pub(crate) mod progress;
 pub(crate) mod removed;
+pub mod restore_hold;
 pub(crate) mod retention;

@@ -11,6 +11,7 @@ use crate::ids::{AgentId, CallId, CampaignName, CaseId, CustomerId, Extension, T
 use crate::limits;
 use crate::number::E164;
 use crate::operations::event::Value;
+use crate::operations::restore_hold::HeldWork;
 use crate::outbound::campaign::{CampaignRow, Round};
 use crate::outbound::task::{NewTask, Task, TaskState, is_do_not_call, keys, read_task, tasks_at};
 use crate::ports::{Rows, Table};
@@ -386,6 +387,9 @@ impl State {
         let site = self.site(tenant).cloned();
         let site = site.ok_or_else(|| Refusal::NotFound(format!("tenant {tenant}")))?;
         campaign_of(&site, &campaign)?;
+        // From here on, the user's choice counts instead of a restore's.
+        let held = HeldWork::Campaign(tenant.clone(), campaign.clone());
+        self.meta.restore_hold.release(&held);
         let key = (tenant.clone(), campaign);
         if self.campaigns.get(&key).is_some_and(|row| row.is_paused) == on {
             return Ok(());

@@ -543,6 +543,7 @@ impl State {
                 self.mark_outboxes_unknown(rows);
                 self.refounded(rows)
             }
+            Command::RestoreHold(change) => self.change_restore_hold(change),
             Command::AddressBarred {
                 node,
                 incarnation,

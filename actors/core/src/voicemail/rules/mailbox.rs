@@ -12,6 +12,7 @@ use crate::ivr::flow::MenuVisit;
 use crate::limits;
 use crate::operations::event::Value;
 use crate::operations::removed::Removal;
+use crate::operations::restore_hold::HeldWork;
 use crate::site::{MailboxOwner, MailboxSpec, Script, Site};
 use crate::state::command::{MessageChange, Refusal, Reply};
 use crate::state::{Of, State};
@@ -96,6 +97,8 @@ impl State {
     pub fn messages_to_mail(&self) -> impl Iterator<Item = (&MessageRow, &str)> {
         let is_due = |row: &&MessageRow| row.is_to_mail && !row.is_lost && row.removal.is_none();
         let rows = self.messages.values().filter(is_due);
+        let hold = &self.meta.restore_hold;
+        let rows = rows.filter(move |row| !hold.covers(&HeldWork::Notifications, row.id.index()));
         rows.filter_map(move |row| {
             let mailbox = (row.tenant.clone(), row.mailbox.clone());
             Some((row, self.email_of(&mailbox)?))
