@@ -25,6 +25,9 @@ pub enum CommandError {
     /// A newer version wrote the reply.
     #[error("cannot decode the reply")]
     Unreadable,
+    /// The command panicked at this log index. This is an error and not a reply, so that jobs keep their work and retry.
+    #[error("SW0455: the command is quarantined after a panic at log index {0}")]
+    Quarantined(u64),
 }
 
 /// Proposes commands. Cheap to clone.
@@ -87,7 +90,7 @@ impl CommandClient {
         } else {
             self.proposer.propose(encoded, deadline)
         };
-        read(outcome.await)
+        read(outcome.await).await
     }
 
     /// Proposes `command`, and once more if that has no outcome in time: a leader that left
@@ -124,7 +127,7 @@ impl CommandClient {
     ) -> Result<Reply, CommandError> {
         let command = encode_command(command);
         let outcome = self.proposer.propose_again(request, command, deadline);
-        read(outcome.await)
+        read(outcome.await).await
     }
 
     /// Makes sure that the command proposed as `request` is not applied later: a command without
@@ -138,14 +141,18 @@ impl CommandClient {
         // A tick does only what is due anyway.
         let nothing = encode_command(&Command::Tick);
         let outcome = self.proposer.propose_again(request, nothing, deadline);
-        read(outcome.await)
+        read(outcome.await).await
     }
 }
 
-fn read(outcome: Outcome) -> Result<Reply, CommandError> {
+async fn read(outcome: Outcome) -> Result<Reply, CommandError> {
     match outcome {
         Outcome::Committed(reply) => match decode_reply(&reply) {
             Some(Reply::Refused(Refusal::Forgotten)) => Err(CommandError::Forgotten),
+            Some(Reply::Refused(Refusal::Quarantined(index))) => {
+                tokio::time::sleep(crate::limits::QUARANTINE_DELAY).await;
+                Err(CommandError::Quarantined(index))
+            }
             reply => reply.ok_or(CommandError::Unreadable),
         },
         Outcome::NoQuorum => Err(CommandError::NoQuorum),

@@ -17,6 +17,10 @@ pub const PROPOSE: Duration = Duration::from_secs(3);
 /// either ringing or 503.
 pub const ARRIVAL: Duration = Duration::from_millis(900);
 
+/// The delay before a proposer learns of a quarantine, so that no retry loop floods the log. If only the leader has
+/// panicked, a new call exists on the other nodes, so its caller must not be rejected sooner than after a timeout.
+pub const QUARANTINE_DELAY: Duration = ARRIVAL;
+
 /// New calls of a node that may wait for their commit at once, before it is known how many are too many.
 pub const ARRIVALS_AT_FIRST: f64 = 256.0;
 

@@ -251,6 +251,16 @@ impl ClusterDuties {
         })
     }
 
+    /// True after a panic that no comparison covers. It may be this node's alone, so any node starts one. The current
+    /// comparison, of this age, gets time to finish: otherwise a stream of panics would prevent every verdict.
+    fn has_unverified_panic(&self, age: Duration) -> bool {
+        let state = self.state.read();
+        let row = &state.compare;
+        let mut up = state.nodes.values().filter(|node| node.up);
+        state.last_panic_index() >= row.index.max(1)
+            && (age >= PROPOSE || up.all(|node| row.told.contains_key(&node.id)))
+    }
+
     /// Compares the hash of the state between the nodes, for ever: as leader it starts comparisons,
     /// and every node reports its own hash. If this node's state was found to differ, the node is
     /// fenced off and this returns.
@@ -295,9 +305,8 @@ impl ClusterDuties {
             let entries = applied.saturating_sub(row.index);
             let ripe = entries >= COMPARE_ENTRIES || now - seen.1 >= COMPARE_AGE;
             // Nothing was applied since the last comparison: there is nothing to compare.
-            if self.cluster.leads()
-                && ripe
-                && applied > row.last
+            let is_due = self.cluster.leads() && ripe && applied > row.last;
+            if (is_due || self.has_unverified_panic(now - seen.1))
                 && let Err(why) = self.commands.propose(&Command::Compare, PROPOSE).await
             {
                 debug!(%why, "failed to start state hash comparison");

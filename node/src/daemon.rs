@@ -300,6 +300,8 @@ impl Node {
         let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
         let (feed, moves) = (Arc::new(Feed::default()), wakes.cluster());
         let machine = machine.observed_by(feed.clone());
+        #[cfg(debug_assertions)]
+        let machine = crate::failpoint::from_environment(machine);
         let cluster = open(config, machine.of_node(NodeId(config.id))).await?;
         let parts = (identity, vault, state, wakes);
         let started = Self::serve(config, cluster.clone(), parts).await;

@@ -776,3 +776,21 @@ pub const RULE_DEPTH_MAX: usize = 64;
 
 /// Words of one value: a number that needs more is not said, and of digits and letters the end is left out.
 pub const VALUE_WORDS_MAX: usize = 4_096;
+
+/// The backoff after the first panic of a command or deadline. It doubles with each further one.
+pub const QUARANTINE_MS_MIN: u64 = 1_000;
+
+/// The longest backoff. Each panic stalls `apply` while the state is reloaded.
+pub const QUARANTINE_MS_MAX: u64 = 60_000;
+
+/// A subject's panic count starts again after this long without one.
+pub const QUARANTINE_RESET_MS: u64 = 300_000;
+
+/// Quarantined subjects per kind of command or deadline. Beyond it, the oldest is released.
+pub const QUARANTINE_SUBJECTS_MAX: usize = 64;
+
+/// Panics after which a subject's calls are hung up. A node that panics alone is fenced well before that.
+pub const QUARANTINE_TEARDOWN_PANICS: u32 = 3;
+
+/// Panics of one kind in one entry, after which the entry skips that kind. This bounds its reloads.
+pub const QUARANTINE_PANICS_PER_ENTRY: usize = 3;

@@ -142,6 +142,8 @@ tables! {
     Alarm = 54, "alarm";
     /// Messages that a webhook or CRM has rejected, oldest first.
     DeadLetter = 53, "dead_letter";
+    /// Commands and deadlines that panicked, by kind.
+    Quarantine = 43, "quarantine";
     /// Rows of removed site objects, retained for a rollback.
     Removed = 52, "removed";
     /// Call detail records, by end time and call id. Stored apart from the contact-centre state.
@@ -289,6 +291,14 @@ pub trait Rows: RowsRead {
     /// somebody who is erased. The row itself stays as it is. The note belongs to the node, not to the rows.
     fn wipe_later(&mut self, table: Table, key: &[u8]) {
         let _ = (table, key);
+    }
+
+    /// Marks the start of an entry, for [`Rows::rollback`].
+    fn savepoint(&mut self) {}
+
+    /// Discards the writes since the last savepoint. False if these rows cannot, which makes a panic in `apply` fatal.
+    fn rollback(&mut self) -> bool {
+        false
     }
 }
 

@@ -537,9 +537,11 @@ fn is_of_machine(entry: &Entry) -> bool {
     matches!(&entry.payload, EntryPayload::Normal(data) if matches!(*data.0, Payload::Batch { .. }))
 }
 
-/// Ends the process at a named step if a test asks for it through the environment.
+/// Ends the process at a named step if a test asks for it through the environment. Debug builds only.
 fn crash_point(name: &str) {
-    if std::env::var("STROWGER_CRASH_POINT").is_ok_and(|wanted| wanted == name) {
+    if cfg!(debug_assertions)
+        && std::env::var("STROWGER_CRASH_POINT").is_ok_and(|wanted| wanted == name)
+    {
         tracing::error!(name, "aborting at a crash point");
         std::process::abort();
     }

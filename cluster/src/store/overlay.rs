@@ -20,6 +20,8 @@ struct Written {
     value: Option<Vec<u8>>,
     /// The store is known to have no row with this key.
     is_new: bool,
+    /// The savepoint after which it was last written.
+    savepoint: u64,
 }
 
 /// The writes of one batch, in front of the stored rows.
@@ -30,6 +32,10 @@ pub struct Overlay {
     tables: Vec<Table>,
     /// Rows whose old versions are to leave the disk.
     remains: BTreeSet<(Table, Vec<u8>)>,
+    /// The number of the last savepoint.
+    savepoint: u64,
+    /// The writes of earlier entries that were replaced since then.
+    undo: Vec<((Table, Vec<u8>), Written)>,
 }
 
 impl Overlay {
@@ -40,6 +46,8 @@ impl Overlay {
             written: BTreeMap::new(),
             tables: Vec::new(),
             remains: BTreeSet::new(),
+            savepoint: 0,
+            undo: Vec::new(),
         }
     }
 
@@ -71,6 +79,7 @@ impl Overlay {
         let (mut sealer, mut full) = (Sealer::default(), Vec::new());
         let mut last = None;
         self.tables.clear();
+        self.undo.clear();
         for ((table, key), Written { value, .. }) in std::mem::take(&mut self.written) {
             let family = keys::family_of(table);
             // The engine finds a family by its name, and the rows of a table follow each other.
@@ -109,16 +118,29 @@ impl Overlay {
             .map(|((_, key), row)| (key, &row.value))
     }
 
-    fn write(&mut self, table: Table, key: &[u8], row: Written) {
+    fn write(&mut self, table: Table, key: &[u8], value: Option<Vec<u8>>, is_new: bool) {
         if !self.tables.contains(&table) {
             self.tables.push(table);
         }
+        let savepoint = self.savepoint;
+        let mut row = Written {
+            value,
+            is_new,
+            savepoint,
+        };
         match self.written.entry((table, key.to_vec())) {
             Entry::Vacant(place) => drop(place.insert(row)),
-            Entry::Occupied(before) if before.get().is_new && row.value.is_none() => {
-                before.remove();
+            Entry::Occupied(mut place) => {
+                row.is_new = place.get().is_new;
+                let replaced = if row.is_new && row.value.is_none() {
+                    place.remove()
+                } else {
+                    place.insert(row)
+                };
+                if replaced.savepoint != savepoint {
+                    self.undo.push(((table, key.to_vec()), replaced));
+                }
             }
-            Entry::Occupied(mut before) => before.get_mut().value = row.value,
         }
     }
 }
@@ -167,22 +189,32 @@ impl RowsRead for Overlay {
 
 impl Rows for Overlay {
     fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
-        let (value, is_new) = (Some(value), false);
-        self.write(table, key, Written { value, is_new });
+        self.write(table, key, Some(value), false);
     }
 
     fn put_new(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
-        let (value, is_new) = (Some(value), true);
-        self.write(table, key, Written { value, is_new });
+        self.write(table, key, Some(value), true);
     }
 
     fn delete(&mut self, table: Table, key: &[u8]) {
-        let (value, is_new) = (None, false);
-        self.write(table, key, Written { value, is_new });
+        self.write(table, key, None, false);
     }
 
     fn wipe_later(&mut self, table: Table, key: &[u8]) {
         self.remains.insert((table, key.to_vec()));
+    }
+
+    fn savepoint(&mut self) {
+        self.savepoint += 1;
+        self.undo.clear();
+    }
+
+    fn rollback(&mut self) -> bool {
+        // `tables` and `remains` keep their additions, which only cause an earlier write or a compaction.
+        self.written
+            .retain(|_, row| row.savepoint != self.savepoint);
+        self.written.extend(self.undo.drain(..));
+        true
     }
 }
 
@@ -218,6 +250,25 @@ mod tests {
         assert_eq!(scan(Some(b"a2"), 1), [row("a25", "new")]);
         assert_eq!(overlay.get(Table::Call, b"a1"), None);
         assert_eq!(overlay.get(Table::Call, b"b1"), Some(b"old".to_vec()));
+    }
+
+    #[test]
+    fn rollback_keeps_the_held_writes_of_earlier_entries() {
+        let dir = tempfile::tempdir().expect("temporary directory");
+        let store = Store::open(dir.path()).expect("open");
+        let mut overlay = Overlay::new(StoredRows::new(store, GroupId::FIRST));
+        overlay.put(Table::Reply, b"changed", vec![1]);
+        overlay.put_new(Table::Reply, b"deleted", vec![1]);
+        let held = overlay.scan(Table::Reply, &[], None, 9);
+        overlay.savepoint();
+        for _ in 0..2 {
+            overlay.delete(Table::Reply, b"deleted");
+            for key in ["changed", "changed", "deleted", "added"] {
+                overlay.put(Table::Reply, key.as_bytes(), vec![2]);
+            }
+            assert!(overlay.rollback());
+            assert_eq!(overlay.scan(Table::Reply, &[], None, 9), held);
+        }
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use strowger_actors::command_client::CommandError;
+use strowger_core::operations::quarantine::QUARANTINE_ALARM;
 use strowger_core::ports::RowsRead;
 use strowger_core::state::command::{Command, Reply};
 use strowger_platform::fault::{Fault, code};
@@ -34,6 +35,13 @@ pub async fn commit(
         Ok(Reply::Refused(refusal)) => Err(Refused::by_state(&refusal)),
         Ok(reply) => Ok(reply),
         Err(CommandError::NoQuorum) => Err(Refused::no_quorum()),
+        Err(CommandError::Quarantined(index)) => Err(Refused(Fault::new(
+            QUARANTINE_ALARM,
+            format!(
+                "internal error: the command panicked at log index {index} and was quarantined"
+            ),
+            "check the current state, and report the bug; see `strowger explain SW0455`",
+        ))),
         Err(_) => Err(unknown()),
     }
 }

@@ -51,6 +51,8 @@ impl RowsRead for MemRows {
 struct Overlay<'a> {
     base: &'a MemRows,
     writes: BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>>,
+    /// Without fault injection, a panic must fail its test instead of being quarantined.
+    can_roll_back: bool,
 }
 
 impl RowsRead for Overlay<'_> {
@@ -100,6 +102,11 @@ impl Rows for Overlay<'_> {
 
     fn delete(&mut self, table: Table, key: &[u8]) {
         self.writes.insert((table, key.to_vec()), None);
+    }
+
+    fn rollback(&mut self) -> bool {
+        self.writes.clear();
+        self.can_roll_back
     }
 }
 
@@ -168,6 +175,7 @@ impl Copy {
         let mut overlay = Overlay {
             base: &self.rows,
             writes: BTreeMap::new(),
+            can_roll_back: self.machine.has_failpoint(),
         };
         let replies = self.machine.apply(&mut overlay, meta, batch);
         for (key, value) in overlay.writes {

@@ -94,6 +94,7 @@ pub fn holds(table: Table) -> Holds {
         | Table::Training
         | Table::WebCallback
         | Table::Erased
+        | Table::Quarantine
         | Table::Alarm
         | Table::Acknowledgement
         | Table::Tombstone => Holds::Nothing,

@@ -6,6 +6,7 @@ pub mod dead_letter;
 pub mod event;
 pub mod event_types;
 pub mod progress;
+pub mod quarantine;
 pub mod removed;
 pub mod restore_hold;
 pub mod rules;

@@ -804,4 +804,7 @@ pub enum Refusal {
     /// So many callers wait for the agent, and they come first.
     #[error("callers wait for this agent, and come first: {0}")]
     CallersWait(u64),
+    /// The command, or a recent one about the same subject, panicked at this log index.
+    #[error("quarantined at log index {0}")]
+    Quarantined(u64),
 }

@@ -45,6 +45,7 @@ use crate::operations::alarm::AcknowledgementRow;
 use crate::operations::condition::Condition;
 use crate::operations::dead_letter::DeadLetterRow;
 use crate::operations::progress::ProgressRow;
+use crate::operations::quarantine::QuarantineRow;
 use crate::operations::removed::RemovedRow;
 use crate::operations::rules::retention;
 use crate::outbound::campaign::CampaignRow;
@@ -179,6 +180,8 @@ pub struct State {
     pub alarms: RowTable<Condition>,
     /// Acknowledgements of alarms, by code.
     pub acknowledgements: RowTable<AcknowledgementRow>,
+    /// Commands and deadlines that panicked, by kind.
+    pub quarantine: RowTable<QuarantineRow>,
     /// Deadlines in order.
     pub(crate) deadlines: BTreeSet<(TimeMs, Deadline)>,
     /// Calls each extension's phone is in. Derived from `calls`.
@@ -216,12 +219,14 @@ pub struct State {
     pub(crate) pruned: retention::Pruned,
     /// Everything that the entry being applied has touched.
     pub(crate) batch: store::Batch,
+    /// The steps that it skips after a panic.
+    pub(crate) isolation: engine::isolation::Isolation,
 }
 
 impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
-    pub(crate) fn tables(&mut self) -> [&mut dyn Stored; 41] {
+    pub(crate) fn tables(&mut self) -> [&mut dyn Stored; 42] {
         // Every field is named here, so that none can be forgotten.
         let Self {
             nodes,
@@ -265,11 +270,13 @@ impl State {
             dead_letters,
             alarms,
             acknowledgements,
+            quarantine,
             // Stored in other ways.
             meta: _,
             compare: _,
             deadlines: _,
             batch: _,
+            isolation: _,
             // Derived from rows.
             occupied: _,
             watched: _,
@@ -330,6 +337,7 @@ impl State {
             dead_letters,
             alarms,
             acknowledgements,
+            quarantine,
         ]
     }
 

@@ -36,6 +36,7 @@ use strowger_core::operations::condition::Condition;
 use strowger_core::operations::dead_letter::DeadLetterRow;
 use strowger_core::operations::event::EventRow;
 use strowger_core::operations::progress::{Duty, ProgressRow};
+use strowger_core::operations::quarantine::QuarantineRow;
 use strowger_core::operations::removed::RemovedRow;
 use strowger_core::outbound::campaign::CampaignRow;
 use strowger_core::outbound::compliance::ComplianceRow;
@@ -154,6 +155,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Explanation => rows!(Explanation),
         Table::Removed => rows!(RemovedRow),
         Table::DeadLetter => rows!(DeadLetterRow),
+        Table::Quarantine => rows!(QuarantineRow),
         Table::Alarm => rows!(Condition),
         Table::Acknowledgement => rows!(AcknowledgementRow),
         Table::Tombstone => rows!(TombstoneRow),

@@ -80,6 +80,7 @@ mod paging;
 mod phone;
 mod pickup;
 mod provisioning;
+mod quarantine;
 mod queue;
 mod random;
 mod recording;

@@ -68,6 +68,7 @@ pub mod machines;
 mod nodes;
 pub mod outages;
 mod quality;
+mod quarantine;
 pub mod quotas;
 mod recordings;
 pub mod reviews;

@@ -653,8 +653,8 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
         }
         // This node has proposed so much since that the outcome is not stored any more.
         Err(CommandError::NoQuorum | CommandError::Forgotten) => refuse(invite, 503, Some(41)),
-        Err(_) => {
-            warn!("cannot decode call admission reply");
+        Err(why) => {
+            warn!(%why, "call admission failed");
             refuse(invite, 500, Some(41));
         }
     }

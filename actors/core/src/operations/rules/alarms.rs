@@ -5,6 +5,7 @@ use crate::limits;
 use crate::operations::alarm::AcknowledgementRow;
 use crate::operations::condition::Condition;
 use crate::operations::event::Value;
+use crate::operations::quarantine::QUARANTINE_ALARM;
 use crate::state::State;
 use crate::state::command::{Refusal, Reply};
 
@@ -85,6 +86,9 @@ impl State {
             ("by", row.by.as_str().into()),
         ];
         self.event("alarm.acknowledged", &row.code, fields);
+        if row.code == QUARANTINE_ALARM {
+            self.clear_quarantine();
+        }
         self.acknowledgements.insert(row);
         Reply::Done
     }

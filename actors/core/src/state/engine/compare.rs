@@ -60,7 +60,10 @@ impl State {
         hash: [u8; 16],
     ) -> Reply {
         let known = self.nodes.get(&node);
-        let Some(row) = known.filter(|row| row.incarnation == incarnation) else {
+        // If only this node has quarantined a peer's `NodeUp`, it needs that peer's report to find out.
+        let is_current =
+            |known: u64| known == incarnation || known < incarnation && !self.quarantine.is_empty();
+        let Some(row) = known.filter(|row| is_current(row.incarnation)) else {
             return Reply::Refused(Refusal::Stale);
         };
         if row.diverged.is_some() || index != self.compare.index || index == 0 {

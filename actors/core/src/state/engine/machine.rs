@@ -2,11 +2,12 @@
 //! window, and shares the state with readers on the same node.
 
 use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use serde::Serialize;
 
-use crate::call::CallRow;
+use crate::call::{CallRow, Cause, Disposition};
 use crate::cluster::rules::nodes::RemovalMode;
 use crate::conversation::Topic;
 use crate::crm::Person;
@@ -17,8 +18,10 @@ use crate::operations::event::EventRow;
 use crate::pbx::registration::{Binding, Register};
 use crate::ports::{IncarnationNumber, Machine, Meta, NodeNumber, Proposal, Rows, RowsRead, Table};
 use crate::security::access::{AuditRow, Author};
-use crate::state::command::{Command, Given, Late, Refusal, Reply, TaskReply};
+use crate::state::command::{Action, Command, Given, Late, Refusal, Reply, TaskReply};
 use crate::state::engine::deadline::Deadline;
+use crate::state::engine::isolation::isolate;
+use crate::state::engine::step::{CALL_TEARDOWN, ENTRY_FINISH, ENTRY_START, Failpoint, Step};
 use crate::state::engine::store::cut;
 use crate::state::{FEATURE_LEVEL, Of, State, decode_row, encode_row};
 use crate::statistics::tally::Subject;
@@ -105,6 +108,47 @@ pub trait Observer: Send + Sync + 'static {
     fn restored(&self, state: &State);
 }
 
+/// The source of [`Changes`]. The observer is told only after the entry's last chance to panic.
+struct ChangedKeys {
+    calls: Vec<CallId>,
+    closed: Vec<CallRow>,
+    agents: Vec<Of<AgentId>>,
+    extensions: Vec<Of<Extension>>,
+    events: Vec<EventRow>,
+    has_site: bool,
+    has_tokens: bool,
+}
+
+impl ChangedKeys {
+    fn report(&self, observer: &dyn Observer, state: &State) {
+        let calls = self.calls.iter().filter_map(|id| state.calls.get(id));
+        let changes = Changes {
+            calls: calls.collect(),
+            closed: &self.closed,
+            agents: self.agents.iter().collect(),
+            extensions: self.extensions.iter().collect(),
+            events: &self.events,
+            has_site: self.has_site,
+            has_tokens: self.has_tokens,
+        };
+        if catch_unwind(AssertUnwindSafe(|| observer.applied(state, &changes))).is_err() {
+            resynchronise(observer, state);
+        }
+    }
+}
+
+/// An observer only reads and may be active on one node, so its panic must not affect the entry. The panic hook logs it.
+fn resynchronise(observer: &dyn Observer, state: &State) {
+    let _ = catch_unwind(AssertUnwindSafe(|| observer.restored(state)));
+}
+
+/// The results of an entry that did not panic.
+struct Applied {
+    replies: Vec<Vec<u8>>,
+    wakes: Vec<Wake>,
+    changes: Option<ChangedKeys>,
+}
+
 /// Replies to one incarnation of one proposer.
 #[derive(Default)]
 struct Window {
@@ -122,6 +166,7 @@ pub struct ExchangeMachine {
     level: u32,
     /// The node of this machine, if it is woken only for calls that concern it.
     node: Option<NodeId>,
+    failpoint: Option<Failpoint>,
 }
 
 impl ExchangeMachine {
@@ -135,6 +180,7 @@ impl ExchangeMachine {
             wakes: Vec::new(),
             level: FEATURE_LEVEL,
             node: None,
+            failpoint: None,
         }
     }
 
@@ -164,6 +210,127 @@ impl ExchangeMachine {
     pub fn reading(mut self, level: u32) -> Self {
         self.level = level;
         self
+    }
+
+    /// Sets or removes the failpoint. Release builds of the daemon never call this.
+    pub fn set_failpoint(&mut self, failpoint: Option<Failpoint>) {
+        self.failpoint = failpoint;
+    }
+
+    /// True while a failpoint is set.
+    pub fn has_failpoint(&self) -> bool {
+        self.failpoint.is_some()
+    }
+
+    /// Applies an entry without the steps that panic. The caller holds the write lock, so readers see no failed attempt.
+    fn apply_isolated(
+        &mut self,
+        state: &mut State,
+        rows: &mut dyn Rows,
+        meta: Meta,
+        batch: &[Proposal],
+    ) -> Applied {
+        rows.savepoint();
+        let mut panic = match self.attempt(state, rows, meta, batch) {
+            Ok(applied) => return applied,
+            Err(panic) => panic,
+        };
+        // Node 0 stands for a restore or recovery, whose erasures and holds nobody would retry.
+        let is_founding = batch.last().is_some_and(|one| one.request.node == 0);
+        // Below level 3, an older node may have applied this entry, and could not follow a quarantine.
+        if self.roll_back(state, rows) && state.has_level(3) && !is_founding {
+            let mut is_dirty = false;
+            let result = isolate(|trial| {
+                if std::mem::replace(&mut is_dirty, true) {
+                    self.roll_back(state, rows);
+                }
+                state.isolation.trial = Some(trial);
+                let result = self.attempt(state, rows, meta, batch);
+                (result, state.isolation.trial.take().unwrap_or_default())
+            });
+            panic = match result {
+                Ok(applied) => return applied,
+                Err(panic) => panic,
+            };
+            self.roll_back(state, rows);
+        }
+        resume_unwind(panic)
+    }
+
+    fn attempt(
+        &mut self,
+        state: &mut State,
+        rows: &mut dyn Rows,
+        meta: Meta,
+        batch: &[Proposal],
+    ) -> std::thread::Result<Applied> {
+        state.isolation.failpoint.clone_from(&self.failpoint);
+        catch_unwind(AssertUnwindSafe(|| {
+            state.begin(rows, meta);
+            for (call, is_forced) in state.quarantine_culprits() {
+                state.tear_down(rows, call, is_forced);
+            }
+            let replies = batch
+                .iter()
+                .map(|one| self.reply_to(state, rows, one))
+                .collect();
+            let changes = self.active_observer().map(|_| state.entry_changes());
+            let wakes = state.finish(rows);
+            if let Some(failpoint) = &self.failpoint {
+                failpoint(&Step::new(ENTRY_FINISH, &()));
+            }
+            Applied {
+                replies,
+                wakes,
+                changes,
+            }
+        }))
+    }
+
+    fn reply_to(&mut self, state: &mut State, rows: &mut dyn Rows, proposal: &Proposal) -> Vec<u8> {
+        if let Some(reply) = self.repeated(proposal) {
+            return reply;
+        }
+        let reply = state.apply_encoded(rows, &proposal.command);
+        if let Some(person) = state.take_forgotten() {
+            self.forget(rows, &person);
+        }
+        let reply = encode_reply(&reply);
+        self.keep(rows, proposal, &reply);
+        reply
+    }
+
+    /// Returns to the start of the entry. The unpublished wake-ups of earlier entries stay.
+    fn roll_back(&mut self, state: &mut State, rows: &mut dyn Rows) -> bool {
+        if !rows.rollback() {
+            return false;
+        }
+        *state = State::load(&*rows);
+        self.load_windows(&*rows);
+        true
+    }
+
+    fn load_windows(&mut self, rows: &dyn RowsRead) {
+        self.windows.clear();
+        let mut after: Option<Vec<u8>> = None;
+        loop {
+            let page = rows.scan(Table::Reply, &[], after.as_deref(), 1_024);
+            let Some((last, _)) = page.last() else { break };
+            after = Some(last.clone());
+            for (key, reply) in page {
+                let Some((node, incarnation, sequence)) = read_reply_key(&key) else {
+                    continue;
+                };
+                let window = self.windows.entry(node).or_default();
+                if incarnation > window.incarnation {
+                    *window = Window {
+                        incarnation,
+                        replies: BTreeMap::new(),
+                    };
+                }
+                window.replies.insert(sequence, reply);
+            }
+        }
     }
 
     /// The kept reply of a repeated request, or a refusal when it is out of the window.
@@ -244,30 +411,15 @@ impl Machine for ExchangeMachine {
     fn apply(&mut self, rows: &mut dyn Rows, meta: Meta, batch: &[Proposal]) -> Vec<Vec<u8>> {
         let shared = self.state.clone();
         let mut state = shared.0.write().unwrap_or_else(PoisonError::into_inner);
-        state.begin(rows, meta);
-        let mut replies = Vec::with_capacity(batch.len());
-        for proposal in batch {
-            if let Some(reply) = self.repeated(proposal) {
-                replies.push(reply);
-                continue;
-            }
-            let reply = match decode_command(&proposal.command) {
-                Some(command) if command.is_allowed_at(state.meta.feature_level) => {
-                    state.apply(rows, command)
-                }
-                Some(_) | None => Reply::Refused(Refusal::Unreadable),
-            };
-            if let Some(person) = state.take_forgotten() {
-                self.forget(rows, &person);
-            }
-            let reply = encode_reply(&reply);
-            self.keep(rows, proposal, &reply);
-            replies.push(reply);
+        let Applied {
+            replies,
+            wakes,
+            changes,
+        } = self.apply_isolated(&mut state, rows, meta, batch);
+        if let Some((changes, observer)) = changes.zip(self.observer.as_deref()) {
+            changes.report(observer, &state);
         }
-        if let Some(observer) = self.active_observer() {
-            observer.applied(&state, &state.entry_changes());
-        }
-        let (wakes, node) = (state.finish(rows), self.node);
+        let node = self.node;
         let concerns_it = |wake: &Wake| {
             let Wake::Call(call) = wake else { return true };
             let row = state.calls.get(call);
@@ -295,28 +447,9 @@ impl Machine for ExchangeMachine {
         let loaded = State::load(rows);
         *self.state.0.write().unwrap_or_else(PoisonError::into_inner) = loaded;
         if let Some(observer) = self.active_observer() {
-            observer.restored(&self.state.read());
+            resynchronise(&**observer, &self.state.read());
         }
-        self.windows.clear();
-        let mut after: Option<Vec<u8>> = None;
-        loop {
-            let page = rows.scan(Table::Reply, &[], after.as_deref(), 1_024);
-            let Some((last, _)) = page.last() else { break };
-            after = Some(last.clone());
-            for (key, reply) in page {
-                let Some((node, incarnation, sequence)) = read_reply_key(&key) else {
-                    continue;
-                };
-                let window = self.windows.entry(node).or_default();
-                if incarnation > window.incarnation {
-                    *window = Window {
-                        incarnation,
-                        replies: BTreeMap::new(),
-                    };
-                }
-                window.replies.insert(sequence, reply);
-            }
-        }
+        self.load_windows(rows);
         self.wakes.clear();
         self.sink.wake(vec![Wake::All]);
     }
@@ -338,25 +471,24 @@ impl State {
         let before = self.meta.now;
         self.meta.index = meta.index;
         self.meta.now = before.max(TimeMs(meta.stamp_ms));
-        self.leave_standstill_out(before);
-        self.complete_wrap_ups(rows);
+        if let Ok(step) = self.enter_step(|| Step::new(ENTRY_START, &())) {
+            self.leave_standstill_out(before);
+            self.complete_wrap_ups(rows);
+            self.leave_step(step);
+        }
     }
 
-    fn entry_changes(&self) -> Changes<'_> {
-        Changes {
-            calls: self
-                .calls
-                .changed()
-                .filter_map(|id| self.calls.get(id))
-                .collect(),
-            closed: &self.batch.closed_calls,
-            agents: self.agents.changed().collect(),
-            extensions: self
-                .registrations
-                .changed()
-                .chain(self.forwarding.changed())
-                .collect(),
-            events: &self.batch.events,
+    fn entry_changes(&mut self) -> ChangedKeys {
+        let extensions = self
+            .registrations
+            .changed()
+            .chain(self.forwarding.changed());
+        ChangedKeys {
+            calls: self.calls.changed().copied().collect(),
+            closed: std::mem::take(&mut self.batch.closed_calls),
+            agents: self.agents.changed().cloned().collect(),
+            extensions: extensions.cloned().collect(),
+            events: self.batch.events.clone(),
             has_site: self.sites.changed().next().is_some(),
             has_tokens: self.tokens.changed().next().is_some()
                 || self
@@ -422,6 +554,49 @@ impl State {
             urgent.push(Wake::Cluster);
         }
         urgent
+    }
+
+    /// Hangs up a call that keeps panicking. If that has not helped, closes it without waiting for its legs.
+    fn tear_down(&mut self, rows: &mut dyn Rows, call: CallId, is_forced: bool) {
+        if let Some(tenant) = self.calls.get(&call).map(|row| row.tenant.clone())
+            && let Ok(step) = self.enter_step(|| Step::new(CALL_TEARDOWN, &(call, is_forced)))
+        {
+            if is_forced {
+                self.close_call(call, (Disposition::Failed, Cause::FAILURE));
+            }
+            // For a closed call, this only runs the follow-up rules.
+            let (id, action) = (String::new(), Action::Hangup { call });
+            self.apply(rows, Command::Act { id, tenant, action });
+            self.leave_step(step);
+        }
+    }
+
+    /// Applies the command of a proposal, unless it is quarantined.
+    fn apply_encoded(&mut self, rows: &mut dyn Rows, bytes: &[u8]) -> Reply {
+        // A panic of the decoder is resumed inside the step.
+        let decoded = catch_unwind(|| decode_command(bytes));
+        let command = decoded.as_ref().ok().and_then(Option::as_ref);
+        let step = match self.enter_step(|| Step::of_command(command, bytes)) {
+            Ok(step) => step,
+            Err(panics) => {
+                return match decoded {
+                    // These need no follow-up rules, and must fence a node on which those always panic.
+                    Ok(Some(command @ (Command::Compare | Command::HashTold { .. }))) => {
+                        self.carry_out(rows, command)
+                    }
+                    _ => Reply::Refused(Refusal::Quarantined(panics.index)),
+                };
+            }
+        };
+        let reply = match decoded {
+            Ok(Some(command)) if command.is_allowed_at(self.meta.feature_level) => {
+                self.apply(rows, command)
+            }
+            Ok(_) => Reply::Refused(Refusal::Unreadable),
+            Err(panic) => resume_unwind(panic),
+        };
+        self.leave_step(step);
+        reply
     }
 
     /// Applies one command and whatever follows from it.
@@ -664,59 +839,70 @@ impl State {
                 break;
             };
             self.batch.deadlines.push((due, deadline.clone(), false));
-            match deadline {
-                Deadline::Call(call) => self.call_due(call),
-                Deadline::Agent(tenant, agent) => self.agent_due(&(tenant, agent)),
-                Deadline::Registration(tenant, extension) => {
-                    self.registration_due(&(tenant, extension));
+            match self.enter_step(|| Step::of_deadline(&deadline)) {
+                Ok(step) => {
+                    self.fire_deadline(deadline);
+                    self.leave_step(step);
                 }
-                Deadline::Loans => self.expire_loans(),
-                Deadline::Conversation(id) => self.batch.conversations.review.extend([id]),
-                Deadline::SmsParts(id) => self.expire_sms_parts(id),
-                Deadline::ConversationRouting => self.stir_lanes(),
-                Deadline::ConversationRetention => self.batch.conversations.prune = true,
-                Deadline::EmailIndex(tenant) => self.batch.conversations.backfill.extend([tenant]),
-                Deadline::Wait(call) => self.wait_due(call),
-                Deadline::Clearing(call) => self.clearing_due(call),
-                // The flush that removes them knows when to look again.
-                Deadline::Events => {
-                    self.batch.prune = true;
-                    self.batch.conversations.prune = true;
-                    self.drop_old_messages();
-                    self.drop_old_unreached();
-                    self.expire_removed();
-                    self.expire_dead_letters();
-                }
-                Deadline::Leftover(leg) => self.orphaned_leg_due(leg),
-                Deadline::Place(tenant, queue, number) => {
-                    self.place_due((tenant, queue, number));
-                }
-                Deadline::Callback(id) => self.callback_due(id),
-                Deadline::Usage(tenant, extension) => self.usage_due(&(tenant, extension)),
-                // The hours are noted already: every command begins with that.
-                Deadline::Hours(..) => {}
-                Deadline::Token(id) => self.token_due(id),
-                Deadline::Subscription(tenant, by, tag) => {
-                    self.subscription_due((tenant, by, tag));
-                }
-                Deadline::Minute(leg) => self.minute_due(leg),
-                Deadline::DurationWarning(call, leg) => self.duration_warning_due(call, leg),
-                Deadline::Duration(call, leg) => self.duration_due(call, leg),
-                Deadline::Fax => self.batch.fax_due = true,
-                Deadline::Outage(id) => {
-                    self.end_outage(&id);
-                }
-                Deadline::Ban(source, account) => self.ban_due(&(source, account)),
-                // Cases are rows: the end of the command reads them.
-                Deadline::Case(tenant, kind) => {
-                    self.batch.cases.due.insert((tenant, kind));
-                }
-                Deadline::CasesOf(tenant, owner) => {
-                    self.batch.cases.left.insert((tenant, owner));
-                }
-                Deadline::Merge(tenant, from) => {
-                    self.batch.merges.insert((tenant, from));
-                }
+                // Dropping it would end a periodic job for good.
+                Err(panics) => self.at(panics.retry_at(), deadline),
+            }
+        }
+    }
+
+    fn fire_deadline(&mut self, deadline: Deadline) {
+        match deadline {
+            Deadline::Call(call) => self.call_due(call),
+            Deadline::Agent(tenant, agent) => self.agent_due(&(tenant, agent)),
+            Deadline::Registration(tenant, extension) => {
+                self.registration_due(&(tenant, extension));
+            }
+            Deadline::Loans => self.expire_loans(),
+            Deadline::Conversation(id) => self.batch.conversations.review.extend([id]),
+            Deadline::SmsParts(id) => self.expire_sms_parts(id),
+            Deadline::ConversationRouting => self.stir_lanes(),
+            Deadline::ConversationRetention => self.batch.conversations.prune = true,
+            Deadline::EmailIndex(tenant) => self.batch.conversations.backfill.extend([tenant]),
+            Deadline::Wait(call) => self.wait_due(call),
+            Deadline::Clearing(call) => self.clearing_due(call),
+            // The flush that removes them knows when to look again.
+            Deadline::Events => {
+                self.batch.prune = true;
+                self.batch.conversations.prune = true;
+                self.drop_old_messages();
+                self.drop_old_unreached();
+                self.expire_removed();
+                self.expire_dead_letters();
+            }
+            Deadline::Leftover(leg) => self.orphaned_leg_due(leg),
+            Deadline::Place(tenant, queue, number) => {
+                self.place_due((tenant, queue, number));
+            }
+            Deadline::Callback(id) => self.callback_due(id),
+            Deadline::Usage(tenant, extension) => self.usage_due(&(tenant, extension)),
+            // The hours are noted already: every command begins with that.
+            Deadline::Hours(..) => {}
+            Deadline::Token(id) => self.token_due(id),
+            Deadline::Subscription(tenant, by, tag) => {
+                self.subscription_due((tenant, by, tag));
+            }
+            Deadline::Minute(leg) => self.minute_due(leg),
+            Deadline::DurationWarning(call, leg) => self.duration_warning_due(call, leg),
+            Deadline::Duration(call, leg) => self.duration_due(call, leg),
+            Deadline::Fax => self.batch.fax_due = true,
+            Deadline::Outage(id) => {
+                self.end_outage(&id);
+            }
+            Deadline::Ban(source, account) => self.ban_due(&(source, account)),
+            // Cases are rows: the end of the command reads them.
+            Deadline::Case(tenant, kind) => {
+                self.batch.cases.due.insert((tenant, kind));
+            }
+            Deadline::CasesOf(tenant, owner) => {
+                self.batch.cases.left.insert((tenant, owner));
+            }
+            Deadline::Merge(tenant, from) => {
+                self.batch.merges.insert((tenant, from));
             }
         }
     }

@@ -24,6 +24,7 @@ use crate::operations::alarm::AcknowledgementRow;
 use crate::operations::condition::Condition;
 use crate::operations::dead_letter::DeadLetterRow;
 use crate::operations::progress::{Duty, ProgressRow};
+use crate::operations::quarantine::QuarantineRow;
 use crate::operations::removed::RemovedRow;
 use crate::outbound::campaign::CampaignRow;
 use crate::pbx::blocklist::BlockRow;
@@ -101,6 +102,7 @@ rows! {
     ErasureRow: Erasure, ErasureId, |row| row.id;
     AcknowledgementRow: Acknowledgement, String, |row| row.code.clone();
     Condition: Alarm, (String, String), |row| (row.code.clone(), row.key.clone());
+    QuarantineRow: Quarantine, String, |row| row.kind.clone();
     DeadLetterRow: DeadLetter, u64, |row| row.id;
     RemovedRow: Removed, u64, |row| row.id;
 }

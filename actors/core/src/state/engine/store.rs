@@ -45,6 +45,7 @@ use crate::operations::condition::Condition;
 use crate::operations::dead_letter::DeadLetterRow;
 use crate::operations::event::{EventRow, Value, event_position};
 use crate::operations::progress::ProgressRow;
+use crate::operations::quarantine::QuarantineRow;
 use crate::operations::removed::RemovedRow;
 use crate::outbound::campaign::CampaignRow;
 use crate::pbx::blocklist::BlockRow;
@@ -163,6 +164,7 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         Table::Meta => reads::<crate::state::engine::compare::CompareRow>(value),
         Table::Removed => reads::<RemovedRow>(value),
         Table::DeadLetter => reads::<DeadLetterRow>(value),
+        Table::Quarantine => reads::<QuarantineRow>(value),
         Table::Alarm => reads::<Condition>(value),
         Table::Acknowledgement => reads::<AcknowledgementRow>(value),
         Table::Tombstone => reads::<TombstoneRow>(value),
