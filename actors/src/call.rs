@@ -6,6 +6,7 @@
 //! committed: merging them twice changes nothing.
 
 mod actor;
+mod admission;
 mod announcing;
 mod dtmf;
 mod ending;
@@ -133,6 +134,8 @@ pub struct CallState {
     resuming: bool,
     /// When this node first tried to resume a leg under the present epoch.
     resuming_since: Option<Instant>,
+    /// The progress of confirming the admission.
+    admission: admission::Admission,
     /// Keys of a phone that dials during a talk.
     typed: Typed,
     /// Keys of a caller in a menu, flow or mailbox.
@@ -494,6 +497,7 @@ impl CallState {
                 break;
             }
         }
+        self.confirm_admission(row, myself);
         let all_gone = self
             .observed
             .legs
@@ -520,6 +524,7 @@ impl CallState {
             return true;
         }
         self.record(None);
+        self.hand_over_admission(row);
         let observed = std::mem::take(&mut self.observed);
         let known = row.legs.iter().filter(|leg| leg.is_live());
         let known = known.map(|leg| leg.id);
@@ -529,6 +534,7 @@ impl CallState {
         }
         self.pass_on(before.unwrap_or(row.epoch));
         self.tenure += 1;
+        self.admission = Default::default();
         self.resuming_since = None;
         self.changes.clear();
         self.changing.clear();
@@ -607,7 +613,10 @@ impl CallState {
                     self.never_began(leg, Cause::FAILURE);
                     return true;
                 }
-                if self.resuming || !legs.resume(row, leg, patient) {
+                let is_doubtful = self.may_be_rejected(row, leg);
+                let awaits_confirmation =
+                    is_doubtful && since.elapsed() < limits::ADMISSION_CONFIRM_WAIT;
+                if self.resuming || awaits_confirmation || !legs.resume(row, leg, patient) {
                     if !std::mem::replace(&mut self.resuming, true) {
                         let pause = since
                             .elapsed()
@@ -618,6 +627,12 @@ impl CallState {
                 }
                 // The next leg to be taken up has its own time.
                 self.resuming_since = None;
+                if is_doubtful {
+                    warn!(call = %self.call, "ending a call that its previous owner may have rejected");
+                    self.end(leg, Cause::FAILURE);
+                    self.never_began(leg, Cause::FAILURE);
+                    return true;
+                }
                 self.is_heard_anew(leg);
                 let informed = self.has_been_informed(row, leg);
                 let seen = self.observed.legs.entry(leg).or_default();

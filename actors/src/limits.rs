@@ -17,6 +17,19 @@ pub const PROPOSE: Duration = Duration::from_secs(3);
 /// either ringing or 503.
 pub const ARRIVAL: Duration = Duration::from_millis(900);
 
+/// No node rejects an INVITE with an uncertain commit sooner than this. It is below [`ARRIVAL`], because a proposal
+/// gives up when there is no time for another attempt.
+pub const EARLIEST_REJECTION_MS: u64 = 800;
+
+/// How long the confirmation of an admission waits for an answer, which saves its commit.
+pub const ADMISSION_CONFIRM_DELAY: Duration = Duration::from_millis(50);
+
+/// How long a new owner waits for that confirmation from a previous owner, which may be alive.
+pub const ADMISSION_CONFIRM_WAIT: Duration = Duration::from_secs(2);
+
+/// How long a rejection is retransmitted until its ACK (RFC 3261, timer H).
+pub const REJECTION_ACK_TIMEOUT: Duration = Duration::from_secs(32);
+
 /// The delay before a proposer learns of a quarantine, so that no retry loop floods the log. If only the leader has
 /// panicked, a new call exists on the other nodes, so its caller must not be rejected sooner than after a timeout.
 pub const QUARANTINE_DELAY: Duration = ARRIVAL;

@@ -20,6 +20,7 @@ use strowger_core::pbx::transfer::TransferReport;
 use strowger_core::recording::Tape;
 use strowger_core::srtp::MediaKind;
 use strowger_core::state::command::Observation;
+use strowger_core::time::TimeMs;
 use strowger_core::voicemail::mailbox::Spoken;
 
 /// An event of a leg. Events reach the actor of the call in the order in which they happened.
@@ -239,6 +240,9 @@ pub trait Legs: Send + Sync + 'static {
     /// The end that [`LegEvent::Ended`] reported is committed: answer the far end's BYE with 200
     /// now. If this node died before, the far end would repeat its BYE to the next owner.
     fn end_is_known(&self, leg: LegId);
+
+    /// The clock from which admission takes `CallArrived::received_at`.
+    fn wall_clock(&self) -> TimeMs;
 
     /// False while this node has no lease: then it may send nothing for its calls.
     fn may_signal(&self) -> bool;

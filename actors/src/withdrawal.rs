@@ -58,14 +58,28 @@ impl Withdrawal {
             other_than: None,
             quality: None,
         })];
+        let is_awaiting_ack = !self.refusal_known.load(Ordering::Acquire);
+        let began = tokio::time::Instant::now();
         loop {
             let (row, made) = {
                 let state = self.state.read();
-                let row = state.calls.get(&call).map(|row| (row.epoch, row.moved));
+                let row = state.calls.get(&call);
+                // A late ACK may be for a retransmission, which the caller got after the new owner's answer.
+                if is_awaiting_ack
+                    && row
+                        .and_then(|row| row.leg(leg))
+                        .is_some_and(|leg| leg.answered_at.is_some())
+                {
+                    return None;
+                }
+                let row = row.map(|row| (row.epoch, row.moved));
                 (row, call.index() <= state.meta.index)
             };
+            let lacks_ack = !self.refusal_known.load(Ordering::Acquire);
+            let is_overdue = began.elapsed() > limits::REJECTION_ACK_TIMEOUT;
             match row {
-                Some((_, true)) if !self.refusal_known.load(Ordering::Acquire) => return None,
+                Some((_, true)) if lacks_ack && is_overdue => return None,
+                Some((_, true)) if lacks_ack => {}
                 // Report the end as the present owner would: this node knows what the caller was
                 // told.
                 Some((epoch, _)) => {

@@ -420,6 +420,9 @@ pub struct CallRow {
     pub owner: NodeId,
     /// It had another owner before, or an earlier incarnation of this one.
     pub moved: bool,
+    /// When the first owner received the INVITE, by its wall clock, until an owner confirms that it was not rejected.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub unconfirmed_since: Option<TimeMs>,
     /// The caller.
     pub from: Caller,
     /// Dialled number.

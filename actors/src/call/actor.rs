@@ -55,6 +55,7 @@ impl Actor for CallActor {
             tenure: 0,
             resuming: false,
             resuming_since: None,
+            admission: Default::default(),
             typed: Typed::default(),
             prompted: Prompted::default(),
             row: None,

@@ -1,6 +1,7 @@
 //! The actor of a call, between a real state machine and legs played by the test: which
 //! requests the legs get, in which order, and after which commit.
 
+mod admission;
 mod keys;
 mod menus;
 mod strangers;
@@ -29,6 +30,7 @@ use strowger_core::ports::{
 };
 use strowger_core::state::command::{Action, CallArrived, Command, Reply, SiteApply};
 use strowger_core::state::{SharedState, Wake, WakeSink, decode_row};
+use strowger_core::time::TimeMs;
 use strowger_kit::rows::Copy;
 use strowger_kit::site;
 use tokio::sync::mpsc;
@@ -112,6 +114,7 @@ struct Bench {
     call_registry: CallRegistry,
     told: mpsc::UnboundedReceiver<String>,
     limiter: CallLimiter,
+    received_at: Option<TimeMs>,
 }
 
 impl Bench {
@@ -140,6 +143,7 @@ impl Bench {
             call_registry,
             told,
             limiter: CallLimiter::new(4),
+            received_at: None,
         };
         bench.begin_life(1);
         bench.commit(&Command::SiteApply(SiteApply {
@@ -182,6 +186,7 @@ impl Bench {
             epoch,
             data: Default::default(),
             is_stranger: !from.is_proven(),
+            received_at: self.received_at,
             source: None,
             ack: Default::default(),
             from,

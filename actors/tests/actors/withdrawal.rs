@@ -202,6 +202,7 @@ async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
         known_as: Vec::new(),
         data: Default::default(),
         is_stranger: false,
+        received_at: None,
         source: None,
         ack: Default::default(),
     });

@@ -284,6 +284,7 @@ impl<'r> Engine<'r> {
             known_as: Vec::new(),
             data: Default::default(),
             is_stranger: false,
+            received_at: None,
             source: None,
             ack: Default::default(),
         }

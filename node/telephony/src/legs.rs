@@ -762,6 +762,10 @@ impl Legs for NodeLegs {
         Duration::from_millis(clip.map_or(0, |clip| clip.duration_ms()))
     }
 
+    fn wall_clock(&self) -> strowger_core::time::TimeMs {
+        strowger_platform::alarms::wall()
+    }
+
     fn may_signal(&self) -> bool {
         let endpoint = self.shared.endpoint();
         self.shared.is_local || endpoint.is_some_and(|endpoint| !endpoint.is_quiet())

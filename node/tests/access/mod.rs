@@ -96,6 +96,7 @@ impl Bench {
             known_as: Vec::new(),
             data: Default::default(),
             is_stranger: false,
+            received_at: None,
             source: None,
             ack: Default::default(),
         });

@@ -80,6 +80,7 @@ async fn arrives(bench: &Bench, from: Caller, to: &str) -> Reply {
         known_as: Vec::new(),
         data: Default::default(),
         is_stranger: false,
+        received_at: None,
         source: None,
         ack: Default::default(),
     });

@@ -12,6 +12,7 @@ use strowger_core::call::{Caller, Cause};
 use strowger_core::ids::{Extension, NodeId};
 use strowger_core::number::E164;
 use strowger_core::state::command::{CallArrived, Command, Reply};
+use strowger_core::time::TimeMs;
 
 use crate::customers;
 use crate::exchange::{Entry, FromExchange, checkpoint};
@@ -76,6 +77,10 @@ async fn admit(lived: Lived, far: u64) {
     let line = caller.phone.starts_with("10");
     // Only customers call with a whole number.
     let number: Option<E164> = caller.phone.parse().ok();
+    let now = TimeMs(lived.sim.world().clock(lived.node));
+    let received_at = lived
+        .with(|life| life.state.read().has_level(3).then_some(now))
+        .flatten();
     let command = Command::CallArrived(CallArrived {
         tenant: site::tenant(),
         address: caller.address,
@@ -98,6 +103,7 @@ async fn admit(lived: Lived, far: u64) {
         known_as: Vec::new(),
         data: Default::default(),
         is_stranger: false,
+        received_at,
         source: None,
         ack: Default::default(),
     });

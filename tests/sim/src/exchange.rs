@@ -9,6 +9,7 @@ use strowger_core::call::reconcile::Audio;
 use strowger_core::call::{CallRow, Cause, Codec, LegRole, Observed};
 use strowger_core::ids::{BlobId, CallId, LegId};
 use strowger_core::pbx::transfer::TransferReport;
+use strowger_core::time::TimeMs;
 
 use crate::node::Lived;
 use crate::phones::FromPhone;
@@ -229,6 +230,10 @@ impl Legs for SimLegs {
 
     fn end(&self, leg: LegId, cause: Cause) {
         self.act((), |world, node, life| world.end(node, life, leg, cause));
+    }
+
+    fn wall_clock(&self) -> TimeMs {
+        TimeMs(self.0.sim.world().clock(self.0.node))
     }
 
     fn may_signal(&self) -> bool {

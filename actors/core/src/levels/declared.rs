@@ -2,8 +2,12 @@
 //! recorded listings, so nothing can be added to a sealed level.
 
 /// Fields added to a type of an earlier level, as `("Struct.field", 3)` or `("Enum::Variant.field", 3)`.
-pub(super) const FIELDS: &[(&str, u32)] =
-    &[("AccountRow.is_rewound", 3), ("MetaRow.restore_hold", 3)];
+pub(super) const FIELDS: &[(&str, u32)] = &[
+    ("AccountRow.is_rewound", 3),
+    ("CallArrived.received_at", 3),
+    ("CallRow.unconfirmed_since", 3),
+    ("MetaRow.restore_hold", 3),
+];
 
 /// Takes `path::Enum as StoredName { LEVEL: Variant Renamed=StoredName; }`.
 macro_rules! variants {
@@ -264,6 +268,7 @@ variants! {
         1: LegAnswered LegEnded LegHeld Confirmed KeyPressed LegSilent Introduced Referred Dialled
            PinTyped MenuAnswered DigitsTyped SoundKept LegMedia LegHeard SoundMissing;
         2: Amd Bot;
+        3: Admitted;
     }
     crate::state::command::RecordingChange as RecordingChange { 1: Review Hold Remove; }
     crate::state::command::Refusal as Refusal {

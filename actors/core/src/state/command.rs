@@ -676,6 +676,9 @@ pub struct CallArrived {
     /// Whether the ACK of our answer has to prove that the caller is there.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ack: AckProof,
+    /// The node's wall clock when it began to wait for this commit. Needs feature level 3.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub received_at: Option<TimeMs>,
 }
 
 /// The machine's answer to a command.

@@ -378,6 +378,7 @@ fn an_external_customer_is_dialled_after_the_agents_answer() {
         known_as: Vec::new(),
         data: Default::default(),
         is_stranger: false,
+        received_at: None,
         source: None,
         ack: Default::default(),
     }));

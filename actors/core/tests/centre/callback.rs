@@ -437,6 +437,7 @@ fn arrives_over_trunk(world: &mut World, from: Caller) -> CallId {
         known_as: Vec::new(),
         data: Default::default(),
         is_stranger: false,
+        received_at: None,
         source: None,
         ack: Default::default(),
     }));
@@ -612,6 +613,7 @@ fn nobody_takes_up_a_callback_by_claiming_a_number() {
         known_as: Vec::new(),
         data: Default::default(),
         is_stranger: false,
+        received_at: None,
         source: None,
         ack: Default::default(),
     }));

@@ -248,6 +248,7 @@ fn only_the_holder_of_the_address_at_its_epoch_admits_calls() {
             known_as: Vec::new(),
             data: Default::default(),
             is_stranger: false,
+            received_at: None,
             source: None,
             ack: Default::default(),
         })

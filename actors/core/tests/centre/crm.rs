@@ -209,6 +209,7 @@ fn a_customer_at_an_extension_is_known_by_its_outside_number() {
             known_as: vec![LEE.parse().expect("a number")],
             data: Default::default(),
             is_stranger: false,
+            received_at: None,
             source: None,
             ack: Default::default(),
         }));

@@ -288,6 +288,7 @@ fn arrives(world: &World, at: u8) -> Command {
         known_as: Vec::new(),
         data: Default::default(),
         is_stranger: false,
+        received_at: None,
         source: None,
         ack: Default::default(),
     })

@@ -47,6 +47,7 @@ fn arrival(world: &World) -> Command {
         known_as: Vec::new(),
         data: Default::default(),
         is_stranger: false,
+        received_at: None,
         source: None,
         ack: Default::default(),
     })

@@ -31,6 +31,7 @@ pub fn arrived(world: &World, at: u8, from: Caller, to: &str) -> CallArrived {
         known_as: Vec::new(),
         data: Default::default(),
         is_stranger: false,
+        received_at: None,
         source: None,
         ack: Default::default(),
     }

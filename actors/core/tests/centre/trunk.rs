@@ -177,6 +177,7 @@ fn a_channel_is_seized_in_the_commit_that_makes_the_leg() {
                 known_as: Vec::new(),
                 data: Default::default(),
                 is_stranger: false,
+                received_at: None,
                 source: None,
                 ack: Default::default(),
             })

@@ -11,10 +11,14 @@ use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::ivr::flow::lookup::Question;
 use strowger_core::ivr::flow::secure_dtmf::SecretQuestion;
 use strowger_core::pbx::transfer::TransferReport;
+use strowger_core::time::TimeMs;
 use tokio::sync::mpsc;
 
 /// Requests to the legs about an end that is committed.
 pub const KNOWN: &str = "end is known";
+
+/// The wall clock of the node.
+pub const NOW: TimeMs = TimeMs(1_000_000);
 
 /// The word for telling the legs about keys.
 const KEYS: &str = "keys";
@@ -67,6 +71,9 @@ impl Legs for Told {
     }
     fn end(&self, leg: LegId, cause: Cause) {
         self.say(format!("end {} {}", leg.n(), cause.status));
+    }
+    fn wall_clock(&self) -> TimeMs {
+        NOW
     }
     fn may_signal(&self) -> bool {
         true

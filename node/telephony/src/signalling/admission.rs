@@ -550,6 +550,7 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
         let checkpoint = Checkpoint::Invite(kept);
         checkpoint.bytes(Encryption::default(), &shared.vault)
     };
+    let received_at = shared.state.read().has_level(3).then(wall);
     let command = Command::CallArrived(CallArrived {
         tenant: admitted.tenant.clone(),
         address,
@@ -568,6 +569,7 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
             false => Default::default(),
         },
         is_stranger: is_stranger && !shared.trusts(source) && !is_this_machine(source),
+        received_at,
         source: admitted.places.stranger.as_ref().map(|_| source),
         ack: admitted.ack,
     });

@@ -356,6 +356,7 @@ impl World {
             known_as: Vec::new(),
             data: Default::default(),
             is_stranger: false,
+            received_at: None,
             source: None,
             ack: Default::default(),
         }));

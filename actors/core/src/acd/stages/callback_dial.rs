@@ -324,6 +324,7 @@ impl CallRow {
             epoch,
             owner,
             moved: false,
+            unconfirmed_since: None,
             from: row.from.clone(),
             to: row.to.clone(),
             customer: row.customer.clone(),

@@ -255,6 +255,7 @@ impl State {
                         stage.step().silent(self, id, leg);
                     }
                 }
+                Observation::Admitted { .. } => self.note_admitted(id),
                 Observation::Amd { result, .. } => self.amd_ended(id, result),
                 Observation::Introduced { leg } => self.introduced(id, leg),
                 Observation::LegMedia { leg, media } => self.note_media(id, leg, media),
@@ -315,6 +316,12 @@ impl State {
         }
     }
 
+    fn note_admitted(&mut self, id: CallId) {
+        if let Some(call) = self.calls.get_mut_quietly(&id) {
+            call.unconfirmed_since = None;
+        }
+    }
+
     /// Notes how the sound of a leg arrived, for the record.
     fn note_quality(&mut self, id: CallId, leg: LegId, quality: Option<LegQuality>) {
         let leg = self.calls.get_mut(&id).and_then(|call| call.leg_mut(leg));
@@ -347,6 +354,7 @@ impl State {
         leg.is_secure = answered.is_secure;
         leg.late = matches!(leg.want, Desired::End(_));
         let leg = leg.clone();
+        self.note_admitted(id);
         self.learn_from_leg(id, leg_id, None);
         self.note_answer(id, &leg);
         self.bill_runs(leg_id);

@@ -259,6 +259,7 @@ impl State {
             known_as: Vec::new(),
             data: Default::default(),
             is_stranger: false,
+            received_at: None,
             source: None,
             ack: Default::default(),
         });

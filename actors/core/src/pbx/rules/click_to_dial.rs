@@ -110,6 +110,7 @@ impl State {
             known_as: Vec::new(),
             data: wish.data.clone(),
             is_stranger: false,
+            received_at: None,
             source: None,
             ack: Default::default(),
         };

@@ -196,6 +196,11 @@ pub enum Observation {
         /// The news.
         report: BotReport,
     },
+    /// The owner holds the caller's INVITE, and will not reject it for a late commit.
+    Admitted {
+        /// The caller's leg.
+        leg: LegId,
+    },
 }
 
 impl Observation {
@@ -218,6 +223,7 @@ impl Observation {
             | Self::DigitsTyped { leg, .. }
             | Self::SoundKept { leg, .. }
             | Self::LegMedia { leg, .. }
+            | Self::Admitted { leg }
             | Self::LegHeard { leg }
             | Self::SoundMissing { leg, .. } => *leg,
         }
@@ -235,6 +241,7 @@ impl Observation {
             | Self::Amd { .. }
             | Self::Dialled { .. }
             | Self::PinTyped { .. }
+            | Self::Admitted { .. }
             | Self::LegHeard { .. } => true,
             // The bot may have closed the old connection because the new owner connected.
             Self::Bot { report, .. } => {

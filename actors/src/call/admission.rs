@@ -1,0 +1,83 @@
+//! Keeps a failover from reviving a rejected call.
+//!
+//! A node rejects an INVITE whose commit times out, and may fail before it can withdraw the call. The row alone cannot
+//! tell that call from one that rings, so an owner confirms each call that it has accepted.
+
+use ractor::ActorRef;
+use strowger_core::call::reconcile::Phase;
+use strowger_core::call::{CallRow, Desired, LegRow, Observed};
+use strowger_core::ids::LegId;
+use strowger_core::state::command::Observation;
+use strowger_core::time::TimeMs;
+use tokio::time::Instant;
+
+use super::{CallMessage, CallState};
+use crate::limits;
+
+/// The progress of this owner's confirmation.
+#[derive(Clone, Copy, Default)]
+pub(super) enum Admission {
+    #[default]
+    Unconfirmed,
+    DueAt(Instant),
+    Reported,
+}
+
+impl CallState {
+    /// Confirms a call that keeps ringing. A committed answer confirms it too.
+    pub(super) fn confirm_admission(
+        &mut self,
+        row: Option<&CallRow>,
+        myself: &ActorRef<CallMessage>,
+    ) {
+        let Some((row, (caller, _))) = row.zip(row.and_then(unconfirmed_caller)) else {
+            return;
+        };
+        let seen = self.observed.legs.get(&caller.id);
+        let is_held =
+            seen.is_some_and(|seen| seen.phase < Phase::Ending && (seen.known || !row.moved));
+        if !is_held || caller.want != Desired::Alert || !self.outbox.is_empty() {
+            return;
+        }
+        match self.admission {
+            Admission::Unconfirmed => {
+                self.admission = Admission::DueAt(Instant::now() + limits::ADMISSION_CONFIRM_DELAY);
+                myself.send_after(limits::ADMISSION_CONFIRM_DELAY, || CallMessage::Look);
+            }
+            Admission::DueAt(due) if due <= Instant::now() => {
+                self.admission = Admission::Reported;
+                self.outbox.push(Observation::Admitted { leg: caller.id });
+            }
+            Admission::DueAt(_) | Admission::Reported => {}
+        }
+    }
+
+    /// Confirms an accepted call that has just moved away, as from a draining node.
+    pub(super) fn hand_over_admission(&mut self, row: &CallRow) {
+        if let Some((caller, _)) = unconfirmed_caller(row)
+            && let Some(seen) = self.observed.legs.get(&caller.id)
+            && seen.phase < Phase::Ending
+        {
+            self.outbox.push(Observation::Admitted { leg: caller.id });
+        }
+    }
+
+    /// True if `leg` is an unconfirmed caller whom the previous owner has had time to reject.
+    pub(super) fn may_be_rejected(&self, row: &CallRow, leg: LegId) -> bool {
+        let Some((_, received_at)) = unconfirmed_caller(row).filter(|(caller, _)| caller.id == leg)
+        else {
+            return false;
+        };
+        // Log time misses the wait before the entry was appended, and the two nodes' clocks may disagree.
+        let by_log = self.context.state.read().meta.now.since(row.started_at);
+        let by_clock = self.context.legs.wall_clock().0.abs_diff(received_at.0);
+        by_log.max(by_clock) >= limits::EARLIEST_REJECTION_MS
+    }
+}
+
+/// An emergency call always goes on: dialling it twice is better than dropping it.
+fn unconfirmed_caller(row: &CallRow) -> Option<(&LegRow, TimeMs)> {
+    let received_at = row.unconfirmed_since.filter(|_| row.emergency.is_none())?;
+    let caller = row.caller().filter(|leg| leg.seen == Observed::Fresh)?;
+    Some((caller, received_at))
+}
