@@ -1,98 +1,101 @@
-//! The wall clock that stamps log entries.
-//!
-//! The log's time never falls. If the clock of a leader leaps ahead, deadlines expire too early,
-//! and then the log's time stands still until the real time has caught up. So a leap is believed
-//! only after [`limits::CLOCK_LEAP_BELIEVED`]. If only one node's clock leapt, that node has
-//! handed over leadership by then, and it stands for election last.
+//! Connects the cluster clock to leases, which carry its readings, and to the log, which carries its steps.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use strowger_lease::{LeaseAnswer, LeaseRequest};
+use strowger_port::{NodeNumber, Proposal};
 
-use crate::limits;
+use crate::core::Core;
+use crate::event::Role;
 use crate::liveness::BootTime;
 use crate::raft::wall_clock_ms;
+use crate::{beat, limits, propose};
 
-/// A wall clock that follows leaps with a delay.
-#[derive(Default)]
-pub struct SteadyClock(Mutex<Option<Anchor>>);
+/// How often the leader compares the date with the voters' clocks.
+const STEER_INTERVAL: Duration = Duration::from_millis(250);
+/// The same at a start, while proposals wait for the result.
+const START_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The last time at which the wall clock was believed.
-#[derive(Clone, Copy)]
-struct Anchor {
-    wall_ms: u64,
-    at: BootTime,
-    /// When the wall clock began to differ.
-    leapt: Option<BootTime>,
-}
-
-impl SteadyClock {
-    /// Milliseconds since 1970 UTC. Call this often: then the drift between the machine's two
-    /// clocks stays too small to look like a leap.
-    pub fn now_ms(&self) -> u64 {
-        self.read(wall_clock_ms(), BootTime::now())
+impl Core {
+    /// Cluster time, in ms since 1970 UTC.
+    pub fn date_ms(&self) -> u64 {
+        self.clock
+            .date_ms(BootTime::now())
+            .unwrap_or_else(wall_clock_ms)
     }
 
-    fn read(&self, wall_ms: u64, now: BootTime) -> u64 {
-        let mut anchor = self.0.lock();
-        let believed = Anchor {
-            wall_ms,
-            at: now,
-            leapt: None,
+    /// Reads the clock in a lease request, and returns the stamp for the answer.
+    pub fn exchange_clocks(&self, from: NodeNumber, request: &LeaseRequest) -> u64 {
+        let now = BootTime::now();
+        // An older release reports only an offset, which is 0 until it has measured one. The wait at a start gives it time.
+        let derived = || {
+            self.clock
+                .is_synced()
+                .then(|| wall_clock_ms().saturating_add_signed(request.offset_ms))
         };
-        let before = anchor.get_or_insert(believed);
-        let expected = before.wall_ms.saturating_add(millis(now.since(before.at)));
-        if wall_ms.abs_diff(expected) <= limits::CLOCK_OFFSET_MAX_MS.unsigned_abs() {
-            *before = believed;
-            return wall_ms;
+        if let Some(system_ms) = request.system_ms.or_else(derived) {
+            self.clock.read(from, system_ms, now);
         }
-        let leapt = *before.leapt.get_or_insert_with(|| {
-            tracing::warn!(from_ms = expected, to_ms = wall_ms, "system clock jumped");
-            now
-        });
-        if now.since(leapt) >= limits::CLOCK_LEAP_BELIEVED {
-            *before = believed;
-            return wall_ms;
+        if self.clock.is_synced() {
+            self.clock.stamp_ms(now)
+        } else {
+            0
         }
-        expected
+    }
+
+    /// Follows the clock of a leader that has granted a lease, which was requested at `sent`.
+    pub fn follow_clock(&self, answer: &LeaseAnswer, sent: BootTime) {
+        let (now, system_ms) = (BootTime::now(), wall_clock_ms());
+        // An older release stamps with its system clock, which counts only if ours agrees.
+        let agrees =
+            system_ms.abs_diff(answer.wall_ms) <= limits::CLOCK_OFFSET_MAX_MS.unsigned_abs();
+        let stamp_ms = answer.stamp_ms.or(agrees.then_some(answer.wall_ms));
+        if let Some(stamp_ms) = stamp_ms.filter(|ms| *ms > 0 && answer.remaining_ms > 0) {
+            let round_trip = u64::try_from(now.since(sent).as_millis() + 1).unwrap_or(u64::MAX);
+            self.clock.follow(
+                stamp_ms..=stamp_ms.saturating_add(round_trip),
+                system_ms,
+                now,
+            );
+        }
     }
 }
 
-fn millis(span: Duration) -> u64 {
-    u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
+/// On the leader: keeps the date with the majority of the voters' clocks.
+pub async fn steer(core: Arc<Core>) {
+    let mut events = core.events.subscribe();
+    while !core.stop.is_cancelled() {
+        if core.leads_up_to_date() && core.may_lead() {
+            steer_once(&core).await;
+        } else {
+            core.clock.resign();
+        }
+        if core.leader() != Some(core.node) || core.fenced_off.lock().is_some() {
+            core.next_event(&mut events).await;
+        } else if core.clock.is_synced() {
+            tokio::time::sleep_until(beat::within(STEER_INTERVAL)).await;
+        } else {
+            tokio::time::sleep(START_INTERVAL).await;
+        }
+    }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const START: u64 = 1_000_000_000;
-
-    fn at(ms: u64) -> BootTime {
-        BootTime::default().plus(Duration::from_millis(ms))
-    }
-
-    #[test]
-    fn clock_leap_is_followed_only_when_it_lasts() {
-        for leap in [3_600_000_i64, -3_600_000] {
-            let clock = SteadyClock::default();
-            let leapt = |ms: u64| (START + ms).saturating_add_signed(leap);
-            assert_eq!(clock.read(START, at(0)), START);
-            assert_eq!(clock.read(START + 1_400, at(1_000)), START + 1_400, "drift");
-            assert_eq!(clock.read(leapt(2_000), at(2_000)), START + 2_400);
-            assert_eq!(clock.read(leapt(3_000), at(3_000)), START + 3_400);
-            assert_eq!(clock.read(START + 3_500, at(3_500)), START + 3_500, "back");
-            assert_eq!(clock.read(leapt(4_000), at(4_000)), START + 4_000);
-            let later = 4_000 + millis(limits::CLOCK_LEAP_BELIEVED);
-            assert_eq!(
-                clock.read(leapt(later), at(later)),
-                leapt(later),
-                "it stays"
-            );
-            assert_eq!(
-                clock.read(leapt(later + 9), at(later + 9)),
-                leapt(later + 9)
-            );
-        }
+async fn steer_once(core: &Core) {
+    let members = core.members();
+    let voters = members.iter().filter(|member| member.role == Role::Voter);
+    let voters: Vec<NodeNumber> = voters.map(|member| member.node).collect();
+    let now = BootTime::now();
+    let Some(step) = core.clock.steer((core.node, wall_clock_ms()), &voters, now) else {
+        return;
+    };
+    let by_ms = step.date_ms.cast_signed() - core.date_ms().cast_signed();
+    let proposal = Proposal {
+        request: core.next_request(),
+        command: (core.config.encode_step)(step),
+    };
+    if propose::append(core, vec![proposal], now).await.is_ok() {
+        tracing::info!(by_ms, cause = ?step.cause, "cluster time stepped");
+        core.clock.stepped();
     }
 }

@@ -21,7 +21,6 @@ use tokio::runtime::Runtime;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use crate::clock::SteadyClock;
 use crate::commits::CommitTimes;
 use crate::compatibility::Build;
 use crate::config::ClusterConfig;
@@ -235,10 +234,20 @@ impl Cluster {
         self.core.propose(command, origin, deadline).await
     }
 
-    /// The clock that this node would stamp an entry with, in ms since 1970 UTC. It is the
-    /// machine's clock, except for the first seconds after a leap.
+    /// Cluster time, in ms since 1970 UTC. After a restart it continues from the last entry until a leader has set it.
     pub fn clock_ms(&self) -> u64 {
-        self.core.clock.now_ms()
+        self.core.date_ms()
+    }
+
+    /// The log clock, which steps of the date do not move.
+    pub fn stamp_ms(&self) -> u64 {
+        self.core.clock.stamp_ms(BootTime::now())
+    }
+
+    /// A reader of cluster time that does not keep the store open. It returns `None` until a leader has set the time.
+    pub fn synced_clock(&self) -> Box<dyn Fn() -> Option<u64> + Send + Sync> {
+        let clock = self.core.clock.clone();
+        Box::new(move || clock.is_synced().then(|| clock.date_ms(BootTime::now()))?)
     }
 
     /// The present leader, as far as this node knows.
@@ -342,7 +351,7 @@ impl Cluster {
         let core = &self.core;
         let members: BTreeSet<NodeNumber> =
             core.members().iter().map(|member| member.node).collect();
-        let found = admission::awaited(&core.store, core.group, core.clock.now_ms(), &members);
+        let found = admission::awaited(&core.store, core.group, core.date_ms(), &members);
         // A store that cannot be read is reported by those who need its rows.
         found.unwrap_or_default()
     }
@@ -376,13 +385,7 @@ impl Cluster {
         let core = self.core.clone();
         self.run(async move {
             let ttl = u64::try_from(ttl.min(limits::TOKEN_TTL_MAX).as_millis()).unwrap_or(0);
-            // The log's time decides, and that is the leader's.
-            let ahead_ms = match core.leader() {
-                Some(leader) if leader != core.node => core.leases.own_offset(),
-                _ => 0,
-            };
-            let now_ms = raft::wall_clock_ms().saturating_add_signed(-ahead_ms);
-            let expires_ms = now_ms.saturating_add(ttl);
+            let expires_ms = core.date_ms().saturating_add(ttl);
             let (token, secret_hash) = core.identity.token(core.member_addresses(), expires_ms);
             let command = OwnCommand::Invite {
                 secret_hash,
@@ -659,6 +662,7 @@ async fn start(
         log,
         answers,
         applier,
+        clock: outputs.clock.clone(),
         outputs,
         syncs,
         transport,
@@ -666,7 +670,6 @@ async fn start(
         leases: Leases::new(config.timing.lease),
         pulses: Arc::new(Pulses::new(identity.node, BootTime::now())),
         watch: death::thread(store.threads(), stop.clone())?,
-        clock: SteadyClock::default(),
         events,
         handler: arc_swap::ArcSwapOption::empty(),
         intake: Intake::default(),
@@ -749,6 +752,7 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
         core::follow_raft(core, watcher.clone())
     });
     spawn("lease-renewal", core, core::renew_leases);
+    spawn("cluster-clock", core, crate::clock::steer);
     spawn("lease-check", core, core::check_leases_and_clocks);
     spawn("store-faults", core, core::watch_store_faults);
     spawn("log-compaction", core, crate::raft::size::bound);

@@ -8,6 +8,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use strowger_port::time::ClockStep;
+
 use crate::Build;
 
 /// Timing of agreement.
@@ -75,6 +77,8 @@ pub struct ClusterConfig {
     /// may learn of their commit up to [`crate::limits::NEWS_LATE_BUSY`] later, and then apply several entries
     /// together.
     pub is_own_affair: fn(&[u8]) -> bool,
+    /// Encodes a clock step as a command, for a state machine that can step.
+    pub encode_step: fn(ClockStep) -> Vec<u8>,
 }
 
 impl ClusterConfig {
@@ -93,6 +97,7 @@ impl ClusterConfig {
             store_files_max: crate::limits::STORE_FILES_MAX,
             promote: true,
             is_own_affair: |_| false,
+            encode_step: |_| Vec::new(),
         }
     }
 }

@@ -9,13 +9,12 @@ use std::time::{Duration, Instant};
 use arc_swap::ArcSwapOption;
 use openraft::type_config::async_runtime::watch::WatchReceiver;
 use parking_lot::Mutex;
-use strowger_lease::{LeaseAnswer, LeaseRequest, Leases, Pulses};
+use strowger_lease::{ClusterClock, LeaseAnswer, LeaseRequest, Leases, Pulses};
 use strowger_port::{IncarnationNumber, NodeNumber};
 use tokio::sync::broadcast;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::beat;
-use crate::clock::SteadyClock;
 use crate::cluster::PeerHandler;
 use crate::commits::CommitTimes;
 use crate::config::ClusterConfig;
@@ -57,7 +56,7 @@ pub struct Core {
     pub pulses: Arc<Pulses>,
     /// Runs the tasks of the death watch.
     pub watch: tokio::runtime::Handle,
-    pub clock: SteadyClock,
+    pub clock: Arc<ClusterClock>,
     pub events: broadcast::Sender<ClusterEvent>,
     pub handler: ArcSwapOption<Arc<dyn PeerHandler>>,
     /// Proposals wait here until they go into an entry or to the leader.
@@ -251,15 +250,8 @@ impl Core {
             remaining_ms: u64::try_from(remaining.as_millis()).unwrap_or(0),
             lease_ms: u64::try_from(self.leases.length().as_millis()).unwrap_or(0),
             wall_ms: wall_clock_ms(),
+            stamp_ms: Some(self.exchange_clocks(from, request)),
         }
-    }
-
-    /// Reports that a clock is right again.
-    fn clock_is_right(&self, node: NodeNumber, offset_ms: i64) {
-        // It does not matter if nobody listens.
-        let _ = self
-            .events
-            .send(ClusterEvent::ClockOffset { node, offset_ms });
     }
 
     /// Waits until this node learns that `leader` is not the leader any more.
@@ -336,8 +328,6 @@ pub async fn renew_leases(core: Arc<Core>) {
     // The leader that has granted a long lease at the last turn.
     let mut ample = None;
     while core.next_turn(&mut pause).await {
-        // Read the clock regularly: if this node becomes leader, it must know of any recent leap.
-        core.clock.now_ms();
         if core.stalled.load(Ordering::Relaxed) {
             continue;
         }
@@ -352,6 +342,7 @@ pub async fn renew_leases(core: Arc<Core>) {
         let request = LeaseRequest {
             incarnation: core.incarnation,
             offset_ms,
+            system_ms: Some(wall_clock_ms()),
         };
         let sent = BootTime::now();
         let sent_wall = wall_clock_ms();
@@ -367,6 +358,7 @@ pub async fn renew_leases(core: Arc<Core>) {
             () = core.led_by_another(leader) => continue,
         };
         let Ok(answer) = answer else { continue };
+        core.follow_clock(&answer, sent);
         let answered = BootTime::now();
         let travel = answered.since(sent);
         // The leader read its clock at about the middle of the round trip.
@@ -497,9 +489,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
         if core.leader() != Some(core.node) {
             core.peers.withdraw();
             // The new leader watches the clocks now.
-            for node in std::mem::take(&mut alarmed) {
-                core.clock_is_right(node, 0);
-            }
+            alarmed.clear();
             // Every change of the leader is an event. Until then there is nothing to judge here.
             core.next_event(&mut events).await;
             continue;
@@ -518,7 +508,6 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
             if offset_ms.abs() <= limits::CLOCK_OFFSET_MAX_MS {
                 if alarmed.remove(&node) {
                     tracing::info!(node, offset_ms, "clock skew resolved");
-                    core.clock_is_right(node, offset_ms);
                 }
             } else if alarmed.insert(node) {
                 tracing::error!(
@@ -526,9 +515,6 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
                     offset_ms,
                     "SW0405: clock skew relative to the majority of nodes"
                 );
-                let _ = core
-                    .events
-                    .send(ClusterEvent::ClockOffset { node, offset_ms });
             }
             let off = offset_ms.abs() > limits::CLOCK_OFFSET_MAX_MS;
             let tried = |at: Instant| at.elapsed() < limits::HAND_OVER_AGAIN;

@@ -111,13 +111,6 @@ pub enum ClusterEvent {
     },
     /// Members, their roles or addresses changed.
     Membership,
-    /// A clock differs too much from the majority, or is right again.
-    ClockOffset {
-        /// The node with this clock.
-        node: NodeNumber,
-        /// Its distance from the median of the members, in milliseconds.
-        offset_ms: i64,
-    },
     /// This node stopped voting and serving.
     FencedOff(FencedOff),
 }

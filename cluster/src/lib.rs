@@ -16,7 +16,7 @@
 //! | `transport` | mutually authenticated QUIC between the nodes |
 //! | `liveness` | death watch, leases, forced elections, clock offsets |
 //! | `lobby` | limits connections that have not proved membership |
-//! | `clock` | the wall clock that stamps log entries |
+//! | `clock` | cluster time |
 //! | [`commits`] | how long commands take to be committed |
 //! | `admission`, `membership` | which nodes may enter, which nodes vote |
 //! | `compatibility` | which builds may share a cluster |

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-pub use strowger_lease::limits::{LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, PULSE, VERDICT_HOLD};
+pub use strowger_lease::limits::{
+    CLOCK_OFFSET_MAX_MS, LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, PULSE, VERDICT_HOLD,
+};
 
 /// While this much of its lease is left, a node leaves out every second renewal. Only the long leases of machines
 /// with few processors have so much.
@@ -238,18 +240,8 @@ pub const ELECTION_STAGGER: Duration = Duration::from_millis(30);
 /// How long a survivor waits for the log positions of the others.
 pub const POSITION_TIMEOUT: Duration = Duration::from_millis(25);
 
-/// A clock that differs more than this from the majority raises an alarm, and its node may not
-/// lead.
-pub const CLOCK_OFFSET_MAX_MS: i64 = 500;
-
 /// How often a leader whose clock is wrong tries to hand over leadership.
 pub const HAND_OVER_AGAIN: Duration = Duration::from_millis(500);
-
-/// A clock that leapt by more than [`CLOCK_OFFSET_MAX_MS`] is believed after this time. If only
-/// the leader's clock leapt, the leader has been found out by then and has handed over, provided
-/// there is another node to lead. If most clocks leapt, or there are too few to compare, the new
-/// time is accepted.
-pub const CLOCK_LEAP_BELIEVED: Duration = Duration::from_secs(2);
 
 /// How often a starting node repeats its amnesia check with its peers.
 pub const AMNESIA_PAUSE: Duration = Duration::from_millis(50);

@@ -25,6 +25,7 @@ use crate::core::Core;
 use crate::error::CallError;
 use crate::intake::{Intake, Load};
 use crate::limits;
+use crate::liveness::BootTime;
 use crate::raft::{Data, OwnCommand, OwnReply, Payload, Replies};
 use crate::transport::wire::Kind;
 
@@ -134,18 +135,22 @@ impl Core {
         deadline: Duration,
     ) -> (Outcome, u64) {
         let until = Instant::now() + deadline;
-        let sequence = self.sequence.fetch_add(1, Ordering::Relaxed) + 1;
-        let request = RequestId {
-            node: self.node,
-            incarnation: self.incarnation,
-            sequence,
-        };
+        let request = self.next_request();
         if command.len() > limits::COMMAND_BYTES_MAX {
             tracing::error!(bytes = command.len(), "command exceeds the size limit");
             return (Outcome::NoQuorum, 0);
         }
         self.propose_as(Proposal { request, command }, origin, until)
             .await
+    }
+
+    /// A new request id.
+    pub fn next_request(&self) -> RequestId {
+        RequestId {
+            node: self.node,
+            incarnation: self.incarnation,
+            sequence: self.sequence.fetch_add(1, Ordering::Relaxed) + 1,
+        }
     }
 
     /// Proposes `command` under the id of an earlier proposal.
@@ -260,7 +265,7 @@ impl Core {
     /// Commits a command of the cluster itself; called on the leader.
     pub async fn own_here(&self, command: OwnCommand) -> Option<OwnReply> {
         let payload = Payload::Own {
-            stamp_ms: self.clock.now_ms(),
+            stamp_ms: self.date_ms(),
             command,
         };
         let write = self.raft.client_write(Data(Arc::new(payload)));
@@ -395,7 +400,7 @@ async fn turn(slots: &Arc<Semaphore>, until: Instant) -> Option<OwnedSemaphorePe
 async fn dispatch(core: Arc<Core>, batch: Vec<Waiting>, slot: OwnedSemaphorePermit) {
     let leader = core.leader();
     let here = leader == Some(core.node);
-    let Some(leader) = leader.filter(|_| !here || core.may_lead()) else {
+    let Some(leader) = leader.filter(|_| !here || core.may_lead() && core.clock.is_synced()) else {
         // They never count as sent, so a proposer whose time ends just now is still sure of the result.
         let refuse = |waiting: Waiting| (waiting.asker, Answer::NotAppended);
         return deliver(batch.into_iter().map(refuse).collect());
@@ -428,7 +433,7 @@ async fn dispatch(core: Arc<Core>, batch: Vec<Waiting>, slot: OwnedSemaphorePerm
     }
     let count = proposals.len();
     let answers = if here {
-        append(&core, proposals).await
+        append(&core, proposals, BootTime::now()).await
     } else {
         forward(&core, leader, (haste, proposals)).await
     };
@@ -452,10 +457,14 @@ fn deliver(mut answers: Vec<(Asker, Answer)>) {
 }
 
 /// Appends one entry on the leader and waits until it is applied.
-async fn append(core: &Core, proposals: Vec<Proposal>) -> Result<Vec<Answer>, Answer> {
+pub async fn append(
+    core: &Core,
+    proposals: Vec<Proposal>,
+    now: BootTime,
+) -> Result<Vec<Answer>, Answer> {
     let count = proposals.len();
     let payload = Payload::Batch {
-        stamp_ms: core.clock.now_ms(),
+        stamp_ms: core.clock.stamp_ms(now),
         proposals,
     };
     let write = core.raft.client_write(Data(Arc::new(payload)));

@@ -21,7 +21,7 @@ use strowger_core::call::quality::LiveQuality;
 use strowger_core::ids::{LegId, NodeId, RecordingId};
 use strowger_core::ports::Machine;
 use strowger_core::site::Site;
-use strowger_core::state::engine::machine::is_own_affair;
+use strowger_core::state::engine::machine::{encode_step, is_own_affair};
 use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_crm::{connector, segmentation, sync};
 use strowger_cti::{Feed, Handlers};
@@ -303,6 +303,7 @@ impl Node {
         #[cfg(debug_assertions)]
         let machine = crate::failpoint::from_environment(machine);
         let cluster = open(config, machine.of_node(NodeId(config.id))).await?;
+        strowger_platform::clock::follow(&cluster);
         let parts = (identity, vault, state, wakes);
         let started = Self::serve(config, cluster.clone(), parts).await;
         if let Ok(node) = &started {
@@ -703,6 +704,7 @@ async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, Fau
     let files = descriptors::shares().store_files;
     settings.store_files_max = i32::try_from(files).unwrap_or(i32::MAX);
     settings.is_own_affair = is_own_affair;
+    settings.encode_step = encode_step;
     let opening = tokio::task::spawn_blocking(move || Cluster::open(settings, machine));
     let opened = opening.await;
     let opened = opened.map_err(|error| Fault::of(code::START, &error, "check the log"))?;

@@ -375,8 +375,13 @@ impl Cluster {
     /// Starts all nodes, which must be dead, with their data, and waits until each serves. One
     /// alone would wait for a majority.
     pub fn restart_all_with(&mut self, environment: &[(&str, &str)]) {
+        self.restart_each_with(|_| environment);
+    }
+
+    /// The same with an environment for each node.
+    pub fn restart_each_with<'e>(&mut self, environment: impl Fn(u64) -> &'e [(&'e str, &'e str)]) {
         let started: Vec<_> = (1..=self.ready.nodes)
-            .map(|number| (number, self.start_again(number, environment)))
+            .map(|number| (number, self.start_again(number, environment(number))))
             .collect();
         for (number, lines) in started {
             self.wait_ready(number, &lines);

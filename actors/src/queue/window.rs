@@ -139,7 +139,7 @@ impl Window {
     }
 
     fn is_fresh(&self, now: TimeMs) -> bool {
-        now.since(self.updated_at) < STALE_MS
+        now.distance(self.updated_at) < STALE_MS
     }
 
     pub(super) fn next_sample(&self) -> TimeMs {

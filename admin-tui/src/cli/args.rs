@@ -84,6 +84,12 @@ pub enum Verb {
         #[command(subcommand)]
         verb: ClusterVerb,
     },
+    /// Cluster time: show it, or confirm the date after a jump
+    Clock {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::clock::ClockVerb,
+    },
     /// Cluster nodes: list, invite, drain, remove
     Node {
         /// The subcommand.

@@ -84,6 +84,9 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         one_leader(&nodes),
         lag_is_small(&nodes).needs_all(&nodes),
         one_version(&nodes).needs_all(&nodes),
+        clocks_agree(&overview.alarms)
+            .needs_quorum(&overview.alarms)
+            .needs_all(&nodes),
         certificates_last(&nodes, jiff::Timestamp::now(), &zone).needs_all(&nodes),
         addresses_are_held(&cluster, &nodes).needs_quorum(&overview.alarms),
         figures_add_up(&figures),
@@ -229,6 +232,17 @@ fn nodes_answer(nodes: &[Node]) -> Check {
         return check(name, &[both.to_owned()], String::new()).counts_as(Outcome::Note);
     }
     check(name, &wrong, format!("{} of {0}", nodes.len()))
+}
+
+fn clocks_agree(alarms: &[Alarm]) -> Check {
+    let faults = ["SW0450", "SW0611"]
+        .map(|code| with_remedy(alarms, code))
+        .concat();
+    check(
+        "clocks",
+        &faults,
+        "all within 500 ms of cluster time".to_owned(),
+    )
 }
 
 fn one_leader(nodes: &[Node]) -> Check {

@@ -13,6 +13,7 @@ mod case;
 mod case_import;
 mod cdr;
 mod certificate;
+mod clock;
 mod customer;
 mod dead_letter;
 mod dnc_import;
@@ -194,6 +195,7 @@ fn carry_out(
         Verb::Cluster {
             verb: ClusterVerb::Show,
         } => lists::cluster(&session()?),
+        Verb::Clock { verb } => clock::run(&session()?, verb),
         Verb::Registration { verb } => lists::registrations(&session()?, &verb),
         Verb::Queue { verb } => listing::queue(&session()?, verb),
         Verb::Callback { verb } => lists::callback(&session()?, verb),

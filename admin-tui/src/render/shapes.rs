@@ -262,6 +262,9 @@ shapes! {
     /// A call that a limit has refused or ended.
     LIMITED_CALL: ["AT" "at", "TO" "to", "LIMIT" "limit", "OUTCOME" "outcome", "CALL" "call"],
         csv ["at" "call" "to" "limit" "outcome"];
+    /// Cluster time.
+    CLOCK: ["CLUSTER TIME" "now_at", "RETENTION TIME" "retention_at", "UNCONFIRMED" "unconfirmed_ms"],
+        csv ["now_at" "retention_at" "unconfirmed_ms"];
     /// A source that is held back.
     BAN: ["SOURCE" "source", "ACCOUNT" "account", "TYPE" "hold", "CAUSE" "why", "COUNT" "count",
         "SINCE" "since_at", "UNTIL" "until_at", "NODE" "node", "REASON" "reason"],

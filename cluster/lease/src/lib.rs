@@ -17,6 +17,7 @@
 //! from the voters ([`Pulses`]).
 
 mod boot_time;
+mod clock;
 pub mod limits;
 mod pulse;
 
@@ -28,6 +29,7 @@ use serde::{Deserialize, Serialize};
 use strowger_port::{IncarnationNumber, NodeNumber};
 
 pub use crate::boot_time::BootTime;
+pub use crate::clock::ClusterClock;
 pub use crate::pulse::{Pulse, Pulses, VotersHash};
 
 /// Asks for a lease.
@@ -37,6 +39,9 @@ pub struct LeaseRequest {
     pub incarnation: IncarnationNumber,
     /// The node's estimate of how far its clock is from the leader's, in ms.
     pub offset_ms: i64,
+    /// Its system clock, ms since 1970 UTC; absent before level 3.
+    #[serde(default, skip_serializing_if = "strowger_port::encoding::is_default")]
+    pub system_ms: Option<u64>,
 }
 
 /// Grants or denies a lease.
@@ -48,6 +53,9 @@ pub struct LeaseAnswer {
     pub remaining_ms: u64,
     /// The leader's wall clock, ms since 1970 UTC.
     pub wall_ms: u64,
+    /// The leader's log clock; 0 until it is synchronised, and absent before level 3.
+    #[serde(default, skip_serializing_if = "strowger_port::encoding::is_default")]
+    pub stamp_ms: Option<u64>,
 }
 
 /// Everything this node knows about leases, both its own and those it granted.

@@ -54,3 +54,6 @@ pub const PERMIT: Duration = Duration::from_millis(1_000);
 /// How long the verdict that a process has died stands against signs of life. Its last messages have
 /// arrived by then. A later one proves the verdict wrong: a firewall's REJECT looks like a closed port.
 pub const VERDICT_HOLD: Duration = Duration::from_secs(2);
+
+/// Clocks this close agree. A node that is further from the majority raises an alarm, and may not lead.
+pub const CLOCK_OFFSET_MAX_MS: i64 = 500;

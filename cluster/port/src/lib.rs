@@ -6,6 +6,7 @@
 //! bytes here, so that neither side names the other's types.
 
 pub mod encoding;
+pub mod time;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -307,8 +308,8 @@ pub trait Rows: RowsRead {
 pub struct Meta {
     /// Raft log index of the entry.
     pub index: u64,
-    /// Wall clock of the leader when it appended the entry, ms since 1970 UTC.
-    /// May step back between leaders; `apply` uses `max(state.now, stamp)`.
+    /// The leader's log clock when it appended the entry, in ms; see [`time::LogTime`].
+    /// It may fall slightly between leaders, which `apply` ignores.
     pub stamp_ms: u64,
 }
 
@@ -366,6 +367,11 @@ pub trait Machine: Send + 'static {
     /// readers of rows now see them, except in private tables, so wake-ups may go out.
     /// Never called inside a batch.
     fn published(&mut self, index: u64);
+
+    /// The time of the last applied entry.
+    fn time(&self) -> time::LogTime {
+        time::LogTime::default()
+    }
 
     /// A hash of the contact-centre state, equal on every node that has applied the same log.
     fn state_hash(&self) -> [u8; 16];

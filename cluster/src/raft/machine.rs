@@ -18,6 +18,7 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use parking_lot::Mutex;
 use rocksdb::WriteBatch;
 use serde::{Deserialize, Serialize};
+use strowger_lease::{BootTime, ClusterClock};
 use strowger_port::{Machine, Meta, Proposal, Table};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -84,6 +85,8 @@ pub struct ApplyOutputs {
     pub applied: Arc<watch::Sender<u64>>,
     /// The leader that appended this entry.
     pub last_applied_leader: Arc<Mutex<Option<LeaderId>>>,
+    /// Cluster time, which never falls behind the applied entries.
+    pub clock: Arc<ClusterClock>,
     /// Counters.
     pub figures: Arc<ApplyFigures>,
     /// The unsupported feature level at which applying ended.
@@ -95,6 +98,7 @@ impl Default for ApplyOutputs {
         Self {
             applied: Arc::new(watch::Sender::new(0)),
             last_applied_leader: Arc::default(),
+            clock: Arc::default(),
             figures: Arc::default(),
             beyond: Arc::default(),
         }
@@ -258,6 +262,9 @@ impl Worker {
     }
 
     fn tell_applied(&self) {
+        self.outputs
+            .clock
+            .applied(self.machine.time(), BootTime::now());
         let last = self.applied.log_id;
         *self.outputs.last_applied_leader.lock() = last.map(|id| id.leader_id);
         let index = last.map_or(0, |id| id.index);

@@ -72,14 +72,14 @@ impl fmt::Display for Data {
 pub enum Payload {
     /// Commands of the machine.
     Batch {
-        /// Wall clock of the leader just before appending, ms since 1970 UTC.
+        /// The leader's log clock, in ms.
         stamp_ms: u64,
         /// The commands.
         proposals: Vec<Proposal>,
     },
     /// A command of the cluster itself.
     Own {
-        /// Wall clock of the leader just before appending, ms since 1970 UTC.
+        /// Cluster time, in ms since 1970 UTC.
         stamp_ms: u64,
         /// The command.
         command: OwnCommand,

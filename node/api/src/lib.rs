@@ -12,6 +12,7 @@ mod blocklist;
 mod board;
 mod campaign_results;
 mod cases;
+mod clock;
 mod columns;
 mod conversations;
 mod counted;
@@ -75,6 +76,7 @@ pub use self::campaign_results::{
 pub use self::cases::{
     Case, CaseCount, CaseCounts, CaseDay, CaseKind, CaseNote, CasePage, CaseStep, CaseWish,
 };
+pub use self::clock::{ClusterClock, DateConfirmation};
 pub use self::columns::{customer_column, values_in};
 pub use self::conversations::{
     AgentInbox, Conversation, ConversationCommand, ConversationDraft, ConversationMessage,

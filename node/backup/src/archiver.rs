@@ -167,7 +167,14 @@ impl Archiver {
         let is_full = page.len() == PAGE;
         for (key, value) in page {
             if let Some(row) = decode_row::<RecordingRow>(&value).filter(|row| !row.is_message) {
-                if !self.is_due(row.began_at) {
+                let began_at = self
+                    .context
+                    .state
+                    .read()
+                    .meta
+                    .clock
+                    .written_at(Some(row.id.0), row.began_at);
+                if !self.is_due(began_at) {
                     return false;
                 }
                 if row.archived().is_none() || self.has_copy(&row) {

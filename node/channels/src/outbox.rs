@@ -46,7 +46,7 @@ impl Session {
     /// The result of a temporary error: a retry with backoff, or a failure once the message is too old.
     pub fn retry(&self, message: &Message, error: impl Into<String>) -> SendResult {
         let error = error.into();
-        if self.context.now().0.saturating_sub(message.at.0) >= limits::RETRY_PERIOD_MS {
+        if self.context.confirmed_now().0.saturating_sub(message.at.0) >= limits::RETRY_PERIOD_MS {
             return SendResult::Failed(error);
         }
         let after_ms = 2_u64

@@ -19,6 +19,7 @@ use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
 use tokio::sync::Notify;
 
+pub use crate::clock::wall;
 use crate::fault::code;
 
 /// Shortest time between two reports, so that a condition that comes and goes quickly does not
@@ -135,13 +136,6 @@ pub async fn report_crashes(conditions: Conditions) {
             None => crashed.await,
         }
     }
-}
-
-/// The time by the clock of this machine.
-pub fn wall() -> TimeMs {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-    let ms = now.unwrap_or_default().as_millis();
-    TimeMs(u64::try_from(ms).unwrap_or(u64::MAX))
 }
 
 /// How the conditions differ from those reported last.

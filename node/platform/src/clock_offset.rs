@@ -12,7 +12,7 @@ pub fn off(offset_ms: i64) -> String {
     let unit = UNITS.iter().find(|(length, _)| ms >= 2 * length);
     let side = if offset_ms < 0 { "behind" } else { "ahead of" };
     match unit {
-        Some((length, name)) => format!("{} {name} {side}", ms / length),
+        Some((length, name)) => format!("{} {name} {side}", (ms + length / 2) / length),
         None => format!("{ms} ms {side}"),
     }
 }

@@ -158,6 +158,8 @@ pub mod code {
     pub const BLOB_MAJORITY: &str = "SW0609";
     /// A node's clock is off.
     pub const CLOCK_OFFSET: &str = "SW0611";
+    /// The date has jumped, and retention waits for its confirmation.
+    pub const DATE_UNCONFIRMED: &str = "SW0450";
     /// An invariant of the state is broken.
     pub const INVARIANT: &str = "SW0406";
     /// Too many connections or readers at once.

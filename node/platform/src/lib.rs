@@ -6,6 +6,7 @@ pub mod backup_status;
 pub mod blobs;
 pub mod bootstrap;
 pub mod certificate;
+pub mod clock;
 pub mod clock_offset;
 pub mod config;
 pub mod descriptors;

@@ -49,7 +49,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
         .until_configured(|site| !site.targets.is_empty())
         .await;
     loop {
-        let (now, seen) = (context.now(), revision(&context.state.read()));
+        let (now, seen) = (context.confirmed_now(), revision(&context.state.read()));
         let meter = Meter::new(&context.state.read(), now);
         let mut failure = None;
         if let Some(meter) = meter.filter(|_| context.cluster.leads_up_to_date()) {

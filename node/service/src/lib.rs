@@ -40,12 +40,11 @@ pub mod rate_limit;
 pub mod response_cache;
 pub mod view;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
 use strowger_actors::command_client::CommandClient;
@@ -231,8 +230,6 @@ pub struct NodeContext {
     pub readers: event_readers::Readers,
     /// Subscriptions to conversations, inboxes and outboxes.
     pub conversations: conversations::Subscriptions,
-    /// Clocks that are off, by node, as last reported.
-    pub clocks: parking_lot::Mutex<BTreeMap<u64, i64>>,
     /// The broken invariants that the last check of the state found, as texts.
     pub broken: parking_lot::Mutex<Vec<String>>,
     /// Checks since the start that found a broken invariant.
@@ -358,7 +355,6 @@ impl NodeContext {
             imports: tokio::sync::Semaphore::new(1),
             readers: event_readers::Readers::default(),
             conversations: conversations::Subscriptions::default(),
-            clocks: parking_lot::Mutex::default(),
             broken: parking_lot::Mutex::default(),
             breaches: AtomicU64::new(0),
             forbidden: principal::Forbidden::default(),
@@ -409,13 +405,22 @@ impl NodeContext {
         self.reaches_majority() && !view::machines::unable(&self.state.read(), own).is_empty()
     }
 
-    /// The time for responses: the wall clock, but never behind the time of the log.
+    /// Cluster time, never behind the last applied entry.
     pub fn now(&self) -> TimeMs {
-        let wall = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default();
-        let wall = TimeMs(u64::try_from(wall.as_millis()).unwrap_or(u64::MAX));
-        self.state.read().meta.now.max(wall)
+        self.state
+            .read()
+            .meta
+            .now
+            .max(TimeMs(self.cluster.clock_ms()))
+    }
+
+    /// Cluster time without unconfirmed jumps, for scheduled work that cannot be taken back.
+    pub fn confirmed_now(&self) -> TimeMs {
+        let state = self.state.read();
+        // Read through the stamp, so that a step cannot fall between the date and its unconfirmed part.
+        let now = state.meta.clock.date_of(self.cluster.stamp_ms());
+        now.max(state.meta.now)
+            .before(state.meta.clock.unconfirmed_ms)
     }
 
     /// The audio files of the active sites and outage notices.

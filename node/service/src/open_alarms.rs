@@ -16,7 +16,6 @@ use strowger_core::ports::NodeNumber;
 use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
 use strowger_platform::alarms::Severity;
-use strowger_platform::clock_offset;
 use strowger_platform::fault::code;
 
 use crate::access_scope::AccessScope;
@@ -76,7 +75,7 @@ impl OpenAlarms {
         let gone = limits::ALARM_GONE.as_millis();
         let mut over = Vec::new();
         open.retain(|cause, alarm| {
-            let stays = u128::from(now.since(alarm.last)) < gone;
+            let stays = u128::from(now.distance(alarm.last)) < gone;
             if !stays {
                 over.push((cause.clone(), std::mem::take(&mut alarm.what)));
             }
@@ -198,13 +197,6 @@ impl NodeContext {
         found.extend(self.newcomers.findings(now));
         for what in self.broken.lock().iter() {
             found.push(Finding::new(code::INVARIANT, what, what.clone(), PAGE));
-        }
-        for (node, offset_ms) in self.clocks.lock().iter() {
-            let node = NodeId(*node);
-            let off = clock_offset::off(*offset_ms);
-            let what = format!("the clock of {node} is {off} the other nodes");
-            let next = "correct the clock and enable NTP on that host";
-            found.push(Finding::new(code::CLOCK_OFFSET, node, what, next));
         }
         let state = self.state.read();
         for node in state.nodes.values() {

@@ -386,6 +386,8 @@ pub static OPERATIONS: &[Operation] = &[
     op("phone renew", "POST", "/v1/phones/{mac}/renew", [No, No, No]),
     op("phone remove", "DELETE", "/v1/phones/{mac}", [No, No, No]),
     op("metrics", "GET", "/metrics", [All, All, No]),
+    op("clock show", "GET", "/v1/clock", [Yes, Yes, No]),
+    op("clock confirm", "POST", "/v1/clock/confirm", [No, No, No]),
     op("cluster show", "GET", "/v1/cluster", [Yes, Yes, No]),
     op("actor list", "GET", "/v1/actors", [All, All, No]),
     op("actor crash", "POST", "/v1/actors/{kind}/{id}/crash", [No, No, No]),

@@ -18,7 +18,7 @@ use strowger_core::statistics::tally::Fact;
 use strowger_core::time::TimeMs;
 use strowger_platform::masking::Mask;
 
-use crate::cdr_search::{ended_since, scan_from};
+use crate::cdr_search::{ended_before, ended_since, scan_from};
 use crate::error::Refused;
 use crate::limits::PAGE_MAX;
 use crate::principal::Bearer;
@@ -73,7 +73,7 @@ impl Export {
 
     fn stays(&self, rows: &dyn RowsRead) -> Result<Vec<Stay>, Refused> {
         let mut next = ended_since(rows, self.period.start, 0..u64::MAX);
-        let end = ended_since(rows, self.period.end, next..u64::MAX);
+        let end = ended_before(rows, self.period.end, next..u64::MAX);
         let mut stays = Vec::new();
         while stays.len() <= CALLS_MAX {
             let page = scan_from(rows, next, PAGE_MAX);
@@ -86,7 +86,9 @@ impl Export {
                 return Ok(stays);
             };
             next = last.id.0 + 1;
-            for cdr in page.iter().filter(|cdr| self.bearer.scope.sees_record(cdr)) {
+            for cdr in page.iter().filter(|cdr| {
+                self.period.contains(&cdr.ended_at) && self.bearer.scope.sees_record(cdr)
+            }) {
                 let visits = cdr.counted.chunk_by(|_, next| next.fact != Fact::Entered);
                 stays.extend(visits.filter_map(|facts| self.stay(cdr, facts)));
             }

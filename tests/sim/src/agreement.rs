@@ -199,12 +199,6 @@ impl Agreement {
 }
 
 impl World {
-    /// A node's clock, ms since 1970.
-    pub fn clock(&self, node: u64) -> u64 {
-        let own = self.nodes.get(&node).map_or(0, |node| node.clock_offset_ms);
-        (self.plan.start_ms + self.now()).saturating_add_signed(own)
-    }
-
     /// True while a node's process runs.
     pub fn is_alive(&self, node: u64) -> bool {
         self.nodes
@@ -331,7 +325,9 @@ impl World {
     fn take_in(&mut self, node: u64, origin: Origin, proposal: Proposal) {
         let now = self.boot_time();
         let life = self.nodes.get(&node).and_then(|node| node.life.as_ref());
-        let may = life.is_some_and(|life| !life.leases.confirmed_remaining(now).is_zero());
+        let may = life.is_some_and(|life| {
+            life.clock.is_synced() && !life.leases.confirmed_remaining(now).is_zero()
+        });
         if !may {
             return self.answer(node, origin, Answer::NotAppended);
         }
@@ -355,10 +351,15 @@ impl World {
         self.push_entry(node, batch, origins);
     }
 
-    fn push_entry(&mut self, node: u64, batch: Vec<Proposal>, origins: Vec<Origin>) {
+    /// The leader appends an entry.
+    pub fn push_entry(&mut self, node: u64, batch: Vec<Proposal>, origins: Vec<Origin>) {
         let entry = Entry {
             term: self.agreement.term,
-            stamp_ms: self.clock(node),
+            // Raft's own entry at the start of a term has no stamp.
+            stamp_ms: self
+                .cluster_clock(node)
+                .filter(|_| !batch.is_empty())
+                .map_or(0, |clock| clock.stamp_ms(self.boot_time())),
             batch,
             origins,
         };
@@ -461,6 +462,8 @@ impl World {
         member.have = member.have.max(upto);
         if self.agreement.leader == Some(node) {
             self.acknowledged(node, node, term, upto);
+            // The followers may have committed these entries first.
+            self.apply(node);
         } else if let Some(leader) = member.leader {
             self.acknowledge(node, leader, term, upto);
             self.apply(node);
@@ -537,7 +540,9 @@ impl World {
                 format!("node {number} differs at entry {index}"),
             );
         }
+        self.clock_applied(number);
         if first {
+            self.check_time(&state.read(), &records);
             self.applied_first(index, entry, &replies, &state);
             self.keep_books((&entry.batch, &replies), &records, &state.read());
             for record in records {
@@ -636,6 +641,7 @@ impl World {
             life.machine.restore(&node.disk);
             life.machine.published(source.applied);
         }
+        self.clock_applied(number);
         if let Some(member) = self.agreement.members.get_mut(&number) {
             member.have = member.have.max(source.applied);
         }
@@ -665,6 +671,7 @@ impl World {
             let travel = self.travel() + self.travel();
             self.after(travel, Event::Agreement(leader, message));
             self.ask_voters(leader, &linked);
+            self.steer_clock(leader);
         }
         // Every node asks at each second heartbeat, so leases are renewed every 100 ms.
         if (now / HEARTBEAT).is_multiple_of(2) {

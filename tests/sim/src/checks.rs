@@ -324,7 +324,7 @@ impl World {
 
     /// True if nothing is left to do: no call, no callback, no live far end, no conversation, no erasure.
     pub fn is_quiet(&self) -> bool {
-        let Some(state) = self.agreed_state() else {
+        let Some(state) = self.agreed_state().filter(|_| self.is_date_right()) else {
             return false;
         };
         let state = state.read();

@@ -28,6 +28,7 @@ impl World {
                 self.go_wrong();
                 let node = self.chance.within(1, self.plan.nodes);
                 self.crash_actor(node);
+                self.disturb_clocks(node);
             }
             Fault::Kill => {
                 let pause = self.plan.kill_every_ms.unwrap_or(u64::MAX);
@@ -109,6 +110,7 @@ impl World {
         self.note("calm");
         self.calm = true;
         self.cuts.clear();
+        self.correct_clocks();
         for number in 1..=self.plan.nodes {
             self.thaw(number);
             if let Some(node) = self.nodes.get_mut(&number) {

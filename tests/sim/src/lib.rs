@@ -10,6 +10,7 @@
 //! | `world` | the queue of events, virtual time, the network |
 //! | `agreement` | a stand-in for Raft: one log, leaders, quorums, snapshots |
 //! | `liveness` | the leases of the cluster crate on virtual time |
+//! | `clocks` | the cluster clock, steps of system clocks, and the invariants of time |
 //! | `disk` | rows, and their loss in a power failure |
 //! | `node` | incarnations of nodes, which run the exchange's own code |
 //! | `exchange` | a stand-in for SIP and RTP: legs as messages |
@@ -48,6 +49,7 @@ mod agreement;
 mod chance;
 mod channels;
 mod checks;
+mod clocks;
 mod customers;
 pub mod decisions;
 mod delivery;

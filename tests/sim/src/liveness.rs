@@ -172,6 +172,9 @@ impl World {
         let life = self.nodes.get(&leader).and_then(|node| node.life.as_ref());
         let Some(life) = life else { return };
         let remaining = life.leases.grant(node, 0, now);
+        if !remaining.is_zero() {
+            self.exchange_clocks(leader, node);
+        }
         let message = Message::Granted {
             sent,
             remaining: u64::try_from(remaining.as_millis()).unwrap_or(0),

@@ -22,7 +22,7 @@ use strowger_core::ports::{Machine, Outcome, Proposal, ProposeFuture, Proposer, 
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::state::{ExchangeMachine, SharedState};
 use strowger_core::time::TimeMs;
-use strowger_lease::{Leases, Pulses};
+use strowger_lease::{ClusterClock, Leases, Pulses};
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
@@ -96,6 +96,8 @@ impl Node {
 pub struct Life {
     /// Its number.
     pub incarnation: u64,
+    /// Its view of cluster time.
+    pub clock: ClusterClock,
     /// The exchange's state machine.
     pub machine: ExchangeMachine,
     /// The state, as its readers share it.
@@ -128,7 +130,8 @@ pub struct Life {
     pub refused: BTreeMap<u64, Refusal>,
     waits: BTreeMap<u64, oneshot::Sender<Answer>>,
     tokens: u64,
-    sequence: u64,
+    /// The number of its last request.
+    pub sequence: u64,
     tasks: Vec<AbortHandle>,
 }
 
@@ -435,6 +438,7 @@ pub async fn start(sim: &Sim, number: u64) {
             state: state.clone(),
             leases,
             pulses: Pulses::new(number, boot_time(now)),
+            clock: ClusterClock::default(),
             check: None,
             call_registry: None,
             actors: None,
@@ -452,6 +456,7 @@ pub async fn start(sim: &Sim, number: u64) {
             tasks: Vec::new(),
         });
         let life = node.incarnation;
+        world.clock_applied(number);
         world.note(&format!("node {number} begins life {life}"));
         (state, wakes, context, lived)
     };

@@ -148,6 +148,8 @@ pub struct World {
     pub readers: Readers,
     /// Everything that was committed about customers.
     pub books: Books,
+    /// The errors of the system clocks.
+    pub clocks: crate::clocks::Clocks,
     /// The providers of the channel accounts.
     pub providers: Providers,
     /// Acknowledged messages and leads.
@@ -186,6 +188,7 @@ impl Sim {
                 .map(|n| (n, Node::new(plan.first_level)))
                 .collect(),
             cuts: BTreeMap::new(),
+            clocks: crate::clocks::Clocks::default(),
             wrong_verdicts: BTreeMap::new(),
             route: BTreeMap::new(),
             phones: BTreeMap::new(),

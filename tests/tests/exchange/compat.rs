@@ -8,8 +8,11 @@ mod migrate;
 mod record;
 mod tables;
 
+use std::time::Duration;
+
 use serde_json::json;
 use strowger_tests::daemon::Daemon;
+use strowger_tests::poll::eventually;
 
 use self::cti::Protocol;
 use self::fixture::{Fixture, USER_PASSWORD, send};
@@ -82,12 +85,49 @@ fn level_2_backup_restores() {
     assert_complete(&fixture, "restored");
 }
 
-/// Every stored timer is overdue.
+#[test]
+fn level_2_backup_restores_with_outbound_work_on_hold() {
+    let fixture = Fixture::resume("level-2");
+    fixture.restore("backup");
+    let node = fixture.start("restored");
+    let holds = node.api().list("/v1/restore-holds").expect("a list");
+    assert!(
+        holds
+            .iter()
+            .any(|hold| hold.to_string().contains("campaign:")),
+        "{holds:?}"
+    );
+}
+
 #[test]
 fn level_2_data_directory_opens_years_later() {
     let mut fixture = Fixture::unpack("level-2");
-    fixture.set_clock("2045-06-01T02:00:00Z");
-    assert_serves(&fixture, "n1", fixture.start("n1"));
+    fixture.set_clock("2045-06-01T12:00:00Z");
+    let node = fixture.start("n1");
+    await_date(&fixture, "n1", "2045-06-01");
+    fixture.cli("n1", "clock confirm 2045-06-01");
+    assert_serves(&fixture, "n1", node);
+}
+
+/// The stored time is months ahead of the clock, as after a boot of that release with a wrong one.
+#[test]
+fn level_2_frozen_time_heals() {
+    let mut fixture = Fixture::unpack("level-2");
+    fixture.set_clock("2026-03-02T12:00:00Z");
+    fixture.restore("backup");
+    for home in ["n1", "restored"] {
+        let node = fixture.start(home);
+        await_date(&fixture, home, "2026-03-02");
+        assert_serves(&fixture, home, node);
+    }
+}
+
+fn await_date(fixture: &Fixture, home: &str, date: &str) {
+    eventually(
+        Duration::from_secs(20),
+        "cluster time follows the clock",
+        || fixture.cli(home, "clock show").contains(date).then_some(()),
+    );
 }
 
 #[test]

@@ -308,7 +308,7 @@ fn emergency_call_takes_a_channel(
 
 /// The clocks of all nodes leap over the days for which records are kept.
 fn old_records_go_everywhere(cluster: &Cluster, clock: &Clock) {
-    println!("two days later the records are gone at every node, and the alarm is over");
+    println!("two days later the records are gone at every node");
     for node in 1..=3 {
         let records = cluster.api(node).cdrs().expect("the node answers");
         assert!(!records.is_empty(), "node {node} has the calls of today");
@@ -316,11 +316,13 @@ fn old_records_go_everywhere(cluster: &Cluster, clock: &Clock) {
     for node in 1..=3 {
         clock.leap(cluster.pid(node), LEAP_H);
     }
+    crate::wrong_clock::confirm_date(cluster, LEAP_H as u64 * 3_600);
     for node in 1..=3 {
         eventually(SOON, &format!("node {node} has no record left"), || {
             cluster.api(node).cdrs()?.is_empty().then_some(())
         });
-        is_over(cluster, node, "SW0304");
+        // Its hour is elapsed time, which a jump of the date does not shorten.
+        stands(cluster, node, "SW0304");
     }
     alike(cluster);
 }

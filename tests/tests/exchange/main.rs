@@ -131,3 +131,4 @@ mod vanished;
 mod wide_band;
 mod witness;
 mod working_day;
+mod wrong_clock;

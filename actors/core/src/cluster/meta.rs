@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::clock::ClockRow;
 use crate::ids::ClientName;
 use crate::operations::restore_hold::RestoreHold;
 use crate::time::TimeMs;
@@ -19,6 +20,9 @@ pub const FEATURE_LEVEL_FIRST: u32 = 1;
 pub struct MetaRow {
     /// Log time.
     pub now: TimeMs,
+    /// The steps of the date.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub clock: ClockRow,
     /// Index of the last applied entry.
     pub index: u64,
     /// Feature level in force.
@@ -55,6 +59,7 @@ impl Default for MetaRow {
     fn default() -> Self {
         Self {
             now: TimeMs(0),
+            clock: ClockRow::default(),
             index: 0,
             feature_level: FEATURE_LEVEL_FIRST,
             hash: [0; 16],

@@ -1,6 +1,7 @@
 //! Cluster: nodes, service addresses and failover.
 
 pub mod address;
+pub mod clock;
 pub mod host;
 pub mod meta;
 pub mod orphaned_leg;

@@ -19,7 +19,7 @@ macro_rules! variants {
             }
         };)*
 
-        pub(super) const VARIANTS: &[(&str, u32)] = &[$($($(
+        pub(super) const VARIANTS: &[(&str, u32)] = &[("MetaRow.clock", 3),$($($(
             (concat!(stringify!($owner), "::", variants!(@name $($stored)? $variant)), $level),
         )+)+)*];
     };
@@ -255,6 +255,7 @@ variants! {
         2: UserAdd UserChange Review SiteRollback LocalCallEnded Block Unblock Shifts OutageStart
            OutageEnd Target SyntheticDay Fax Conversation WebCallback SecretSet DeadLetters Alarms
            AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
+        3: ClockStep ConfirmDate;
         3: RestoreHold;
     }
     crate::state::command::CopyNote as CopyNote { 1: Wanted Failed; }
@@ -291,6 +292,7 @@ variants! {
            Subscription Minute Ban Case CasesOf Merge;
         2: DurationWarning Duration Outage Fax Loans Conversation ConversationRouting
            ConversationRetention EmailIndex SmsParts;
+        3: TaskSweep;
     }
     crate::statistics::tally::Fact as Fact {
         1: Entered Answered Abandoned Overflowed CallbackTaken NodeLost Offered Missed Transferred
@@ -315,6 +317,7 @@ variants! {
         1: Greeting Saved Unsaved Full Pin Count From Choices Deleted Dial PassedOn Refused NoMore
            Speak GreetingSaved Missing;
     }
+    strowger_port::time::StepCause as StepCause { 3: Start LateMajority Jump; }
     strowger_types::amd::AmdPhase as AmdPhase { 2: Classify AwaitBeep; }
     strowger_types::amd::AmdResult as AmdResult { 2: Human Machine Unknown GreetingEnded; }
     strowger_types::codec::Codec as Codec { 1: Pcmu Pcma G722 Opus; }

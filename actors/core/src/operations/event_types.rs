@@ -100,6 +100,8 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("case.reopened", "the case was reopened", "kind state owner agent queue customer client due"),
     ("case.step", "the case moved to another step", "kind state owner agent queue customer client due step"),
     ("case.step_late", "the current step is overdue", "kind state owner agent queue customer client due step"),
+    ("cluster.clock_stepped", "cluster time was set forwards or backwards", "before after"),
+    ("cluster.date_confirmed", "an operator confirmed the date", ""),
     ("cluster.raised", "the feature level was raised", "#level"),
     ("cluster.refounded", "the cluster was recovered or restored", ""),
     ("command.outcome", "a command was applied or rejected", "outcome error call"),

@@ -67,7 +67,7 @@ impl Panics {
         self.at.plus(backoff_ms.min(limits::QUARANTINE_MS_MAX))
     }
 
-    /// True during the backoff. Correcting the date backwards ends it.
+    /// True during the backoff.
     pub fn is_active(&self, now: TimeMs) -> bool {
         (self.at..self.retry_at()).contains(&now)
     }

@@ -417,6 +417,10 @@ pub enum Command {
         /// The duration; `None` ends the loan.
         for_ms: Option<u64>,
     },
+    /// The leader sets the date that a majority of clocks supports.
+    ClockStep(crate::ports::time::ClockStep),
+    /// An operator confirms the date, which releases retention.
+    ConfirmDate(TimeMs),
     /// An operator acknowledges alarms.
     Acknowledge(AcknowledgementRow),
     /// A recording is about to be uploaded, or its upload was verified.

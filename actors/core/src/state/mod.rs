@@ -369,6 +369,21 @@ impl State {
         self.meta.feature_level >= level
     }
 
+    /// The date as far as running time or an operator has proven it. Nothing is deleted by any other time.
+    pub fn retention_now(&self) -> TimeMs {
+        let clock = &self.meta.clock;
+        self.meta
+            .now
+            .before(clock.lag_ms)
+            .before(clock.unconfirmed_ms)
+    }
+
+    /// The proven age of a row dated `at`, in ms. `id` is given if it was minted at that time.
+    pub fn retention_age(&self, id: Option<u64>, at: TimeMs) -> u64 {
+        self.retention_now()
+            .since(self.meta.clock.written_at(id, at))
+    }
+
     /// The site of a tenant.
     pub fn site(&self, tenant: &TenantId) -> Option<&Arc<Site>> {
         self.sites.get(tenant).map(|row| &row.site)

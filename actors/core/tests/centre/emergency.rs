@@ -307,6 +307,8 @@ fn no_emergency_call_is_refused_but_only_the_first_end_others() {
     assert_eq!(world.cdr(*last).cause, Cause::PREEMPTED);
     let mut stay = first.iter().chain(&others);
     assert!(stay.all(|help| world.is_live(*help)));
+    world.advance(limits::USAGE_WINDOW_MS);
+    assert_eq!(unusual(&world, "1001"), None, "the alarm clears");
 }
 
 #[test]

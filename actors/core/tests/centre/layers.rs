@@ -246,6 +246,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "acd/rules/silent_guests",
             "call/rules/actions",
             "call/rules/lifecycle",
+            "cluster/rules/clock",
             "cluster/rules/hosts",
             "cluster/rules/nodes",
             "conversation/rules/actions",

@@ -19,6 +19,7 @@ mod case_calls;
 mod cases;
 mod claims;
 mod clients;
+mod clock;
 mod cluster;
 mod codes;
 mod compare;

@@ -21,6 +21,7 @@ mod cases;
 mod certificate;
 mod changes;
 mod chat;
+mod clock;
 mod compliance;
 mod connectors;
 mod contacts;
@@ -94,7 +95,7 @@ use std::sync::atomic::Ordering;
 use axum::extract::DefaultBodyLimit;
 use axum::routing::{delete, get, post, put};
 use axum::{Router, middleware};
-use strowger_cluster::{ClusterEvent, beat};
+use strowger_cluster::beat;
 use strowger_core::ids::NodeId;
 use strowger_platform::fault::code;
 use strowger_service::{NodeContext, error, open_alarms as alarms, page_phone, quorum};
@@ -126,7 +127,12 @@ pub async fn serve(
             Err(why) => tracing::info!(%why, "REST API not listening on loopback"),
         }
     }
-    context.spawn("clock-offsets", watch_clocks);
+    context.spawn("clock-offsets", |context| {
+        strowger_platform::clock::watch_skew(
+            NodeId(context.cluster.node()),
+            context.conditions.clone(),
+        )
+    });
     context.spawn("invariants", watch_state);
     context.spawn("alarms", alarms::watch);
     context.spawn("joining-nodes", alarms::watch_newcomers);
@@ -153,28 +159,6 @@ pub async fn serve(
         )
     });
     Ok(tokio::spawn(serving))
-}
-
-/// Stores the clock offsets reported last.
-async fn watch_clocks(context: Arc<NodeContext>) {
-    let mut events = context.cluster.events();
-    loop {
-        tokio::select! {
-            () = context.stop.cancelled() => return,
-            event = events.recv() => match event {
-                Ok(ClusterEvent::ClockOffset { node, offset_ms }) => {
-                    let mut clocks = context.clocks.lock();
-                    if offset_ms.abs() > 500 {
-                        clocks.insert(node, offset_ms);
-                    } else {
-                        clocks.remove(&node);
-                    }
-                }
-                Ok(_) | Err(tokio::sync::broadcast::error::RecvError::Lagged(_)) => {}
-                Err(tokio::sync::broadcast::error::RecvError::Closed) => return,
-            },
-        }
-    }
 }
 
 /// Checks the invariants of the committed state after a change, at most every second. If there are many calls and
@@ -329,6 +313,8 @@ fn router(context: Arc<NodeContext>) -> Router {
         .route("/v1/canaries/{name}/restart", post(targets::restart))
         .route("/v1/limits", get(spending::list))
         .route("/v1/limits/{of}", get(spending::show))
+        .route("/v1/clock", get(clock::show))
+        .route("/v1/clock/confirm", post(clock::confirm))
         .route("/v1/alarms/{code}/acknowledge", post(alarms::acknowledge))
         .route("/v1/actors", get(actors::list))
         .route("/v1/actors/{kind}/{id}/crash", post(actors::crash))

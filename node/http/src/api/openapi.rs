@@ -68,6 +68,8 @@ use super::{
         spending::list,
         spending::show,
         alarms::acknowledge,
+        super::clock::show,
+        super::clock::confirm,
         actors::list,
         actors::crash,
         certificate::show,

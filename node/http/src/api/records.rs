@@ -377,7 +377,7 @@ fn members(site: Option<&Site>, team: &str) -> BTreeSet<AgentId> {
 /// The time that a text means, if there is one.
 pub(super) fn moment(text: Option<&str>, zone: &TimeZone) -> Result<Option<TimeMs>, Refused> {
     let read = |text: &str| {
-        let now = TimeMs(jiff::Timestamp::now().as_millisecond().unsigned_abs());
+        let now = strowger_platform::clock::wall();
         strowger_statistics::relative_moment(text, now, zone).ok_or_else(|| {
             let next = "use a time such as today, yesterday, 2026-11-22, 2026-11-22 09:00 or 2026-11-22T09:00:00Z";
             Refused::bad_request(format!("invalid time \"{text}\""), next)

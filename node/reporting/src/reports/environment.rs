@@ -59,7 +59,7 @@ impl House for Here {
     }
 
     fn now(&self) -> TimeMs {
-        self.context.now()
+        self.context.confirmed_now()
     }
 
     fn state(&self) -> &SharedState {

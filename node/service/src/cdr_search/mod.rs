@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{LegRole, LegRow};
+use strowger_core::cluster::meta::{META_KEY, MetaRow};
 use strowger_core::ids::{AgentId, CallId, ClientName, CustomerId, Extension, QueueName};
 use strowger_core::number::E164;
 use strowger_core::pbx::dial_plan::beyond;
@@ -276,11 +277,11 @@ impl Search {
         }
         if let Some(excerpt) = &filter.statement {
             left.start = ended_since(rows, excerpt.from, left.clone());
-            left.end = ended_since(rows, excerpt.to, left.clone());
+            left.end = ended_before(rows, excerpt.to, left.clone());
         }
         if let Some(to) = filter.to {
             let latest = to.plus(limits::CALL_MS_MAX);
-            left.end = ended_since(rows, latest, left.clone());
+            left.end = ended_before(rows, latest, left.clone());
         }
         Self {
             filter,
@@ -410,8 +411,50 @@ fn first_from(rows: &dyn RowsRead, key: u64) -> Option<(u64, TimeMs)> {
     Some((number_of(key), ended_at))
 }
 
-/// The key within `keys` from which on every call ended at `time` or later.
+/// The key within `keys` before which no call ended at `time` or later.
 pub(crate) fn ended_since(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
+    let first = |run: Range<u64>| {
+        let key = bisect(rows, time, run.clone());
+        let is_found =
+            run.end == keys.end || first_from(rows, key).is_some_and(|(found, _)| found < run.end);
+        is_found.then_some(key)
+    };
+    ordered_runs(rows, &keys)
+        .into_iter()
+        .find_map(first)
+        .unwrap_or(keys.end)
+}
+
+/// The key within `keys` from which on no call ended before `time`.
+pub(crate) fn ended_before(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
+    let last =
+        |run: Range<u64>| Some(bisect(rows, time, run.clone())).filter(|key| *key > run.start);
+    ordered_runs(rows, &keys)
+        .into_iter()
+        .rev()
+        .find_map(last)
+        .unwrap_or(keys.start)
+}
+
+/// Splits `keys` where the date stepped back.
+fn ordered_runs(rows: &dyn RowsRead, keys: &Range<u64>) -> Vec<Range<u64>> {
+    let meta = rows
+        .get(Table::Meta, META_KEY)
+        .and_then(|row| decode_row::<MetaRow>(&row));
+    let reversals = meta.map(|meta| meta.clock.reversals).unwrap_or_default();
+    let cuts = reversals
+        .iter()
+        .map(|step| step.first_id)
+        .filter(|id| keys.contains(id));
+    let starts = std::iter::once(keys.start).chain(cuts.clone());
+    starts
+        .zip(cuts.chain([keys.end]))
+        .map(|(start, end)| start..end)
+        .collect()
+}
+
+/// The key of an ordered run from which on every call ended at `time` or later.
+fn bisect(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
     let Range { mut start, mut end } = keys;
     while start < end {
         let middle = start + (end - start) / 2;

@@ -2,7 +2,7 @@
 //! findings with the same cause become one alarm.
 //!
 //! Pure functions, like the rest of [`crate::view`]. Faults that only this node knows (of its
-//! store, its clock, the cluster's leader) are added by the interface.
+//! store, the cluster's leader) are added by the interface.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -155,6 +155,7 @@ fn is_of_site(condition: &str) -> bool {
 /// All faults that the committed state shows.
 pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     let mut found = nodes(state);
+    found.extend(super::clock::finding(state));
     found.extend(machines::findings(state));
     found.extend(backups::findings(state, now));
     found.extend(erasures::findings(state, now));

@@ -52,6 +52,7 @@ pub mod call_summary;
 mod campaign_results;
 mod card;
 mod cases;
+pub mod clock;
 pub mod conversations;
 mod current_customer;
 mod customers;

@@ -79,7 +79,7 @@ impl Carriers {
             self.0.entry(name.clone()).or_default().clear();
         }
         for talks in self.0.values_mut() {
-            talks.retain(|_, at| now.since(*at) < STANDS_MS);
+            talks.retain(|_, at| now.distance(*at) < STANDS_MS);
         }
     }
 
@@ -126,7 +126,7 @@ impl Soundless {
         let kept_ms = if self.stands() { STANDS_MS } else { WITHIN_MS };
         self.talks.extend(seen.silent);
         self.talks
-            .retain(|_, talk| !seen.heard.contains(&talk.node) && now.since(talk.at) < kept_ms);
+            .retain(|_, talk| !seen.heard.contains(&talk.node) && now.distance(talk.at) < kept_ms);
         while self.talks.len() > TALKS_MAX {
             // Later calls have higher ids.
             self.talks.pop_first();

@@ -92,13 +92,14 @@ pub fn start(shared: &Arc<Shared>, wakes: &WakeHub, witness: bool) {
         commands: shared.commands.clone(),
         cluster: Arc::new(Member(shared.cluster.clone())),
     };
+    let steps = wakes.clone();
+    shared.spawn("business-hours", move |shared| hours(shared, steps.clone()));
     let wakes = wakes.clone();
     strowger_supervisor::spawn("timers", &cluster_duties, move |duties| {
         duties.tick(wakes.clone())
     });
     strowger_supervisor::spawn("state-comparison", &cluster_duties, ClusterDuties::compare);
     shared.spawn("lease", lease);
-    shared.spawn("business-hours", hours);
     shared.spawn("membership", move |shared| {
         membership(shared, cluster_duties.clone())
     });
@@ -137,11 +138,16 @@ async fn membership(shared: Arc<Shared>, cluster_duties: ClusterDuties) {
 }
 
 /// As leader, works out opening hours for further days before the known ones run out.
-async fn hours(shared: Arc<Shared>) {
+async fn hours(shared: Arc<Shared>, wakes: WakeHub) {
+    // A step of the date wakes this too.
+    let mut changed = wakes.cluster();
     let mut every = tokio::time::interval(limits::HOURS_LOOK);
     every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
-        every.tick().await;
+        tokio::select! {
+            _ = every.tick() => {}
+            Ok(()) = changed.changed() => {}
+        }
         if shared.cluster.leader() != Some(shared.node.0) {
             continue;
         }
@@ -150,7 +156,10 @@ async fn hours(shared: Arc<Shared>) {
             let now = state.meta.now.max(TimeMs(shared.cluster.clock_ms()));
             let ripe = |tenant: &TenantId| {
                 let mut own = state.hours.values().filter(|row| row.tenant == *tenant);
-                own.any(|row| row.times.until.since(now) < limits::HOURS_LEFT_MIN_MS)
+                own.any(|row| {
+                    state.meta.clock.has_stale_hours
+                        || row.times.until.since(now) < limits::HOURS_LEFT_MIN_MS
+                })
             };
             let sites = state.sites.iter().filter(|(tenant, _)| ripe(tenant));
             let sites: Vec<_> = sites.map(|(_, row)| Arc::clone(row)).collect();

@@ -125,7 +125,7 @@ impl PushedOut {
             } else {
                 REFRESHED_MS
             };
-            let stays = now.since(ended.at) < kept_ms;
+            let stays = now.distance(ended.at) < kept_ms;
             if !stays {
                 conditions.clear(code::PHONE_PUSHED_OUT, extension.1.as_str());
             }

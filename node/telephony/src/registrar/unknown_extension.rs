@@ -197,7 +197,7 @@ impl Unknown {
         };
         let mut phones = self.phones.lock();
         let before = phones.len();
-        phones.retain(|(_, name), tried| now.since(tried.at) < FORGOTTEN_AFTER_MS && !has(name));
+        phones.retain(|(_, name), tried| now.distance(tried.at) < FORGOTTEN_AFTER_MS && !has(name));
         if phones.len() != before {
             tell(conditions, &phones);
         }

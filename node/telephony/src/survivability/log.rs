@@ -154,7 +154,7 @@ impl LocalLog {
         inner.index += 1;
         let meta = Meta {
             index: inner.index,
-            stamp_ms: wall().0,
+            stamp_ms: self.state.read().meta.clock.stamp_of(wall()),
         };
         let request = RequestId {
             node: self.node.0,

@@ -61,7 +61,7 @@ fn take_oldest(answers: &mut VecDeque<Answer>, age: Duration, now: Instant) -> O
 }
 
 fn are_many(lately: &[TimeMs], now: TimeMs) -> bool {
-    let recent = lately.iter().filter(|at| now.since(**at) < WITHIN_MS);
+    let recent = lately.iter().filter(|at| now.distance(**at) < WITHIN_MS);
     recent.count() >= ANSWERS_MIN
 }
 
@@ -110,7 +110,9 @@ impl Unacknowledged {
     /// Ends the alarms whose cause is over.
     pub(crate) fn review(&self, conditions: &Conditions, now: TimeMs) {
         self.lost.lock().retain(|(_, name), lately| {
-            let stays = lately.last().is_some_and(|at| now.since(*at) < STANDS_MS);
+            let stays = lately
+                .last()
+                .is_some_and(|at| now.distance(*at) < STANDS_MS);
             if !stays {
                 conditions.clear(code::TRUNK_UNACKNOWLEDGED, name.as_str());
             }

@@ -94,7 +94,7 @@ impl Rejections {
     fn crowded(&self, conditions: &Conditions, source: IpAddr, now: TimeMs) {
         let mut noted = self.0.lock();
         let last = noted.stranger.map(|(_, at)| at);
-        if last.is_some_and(|at| now.since(at) < RENAMED_MS) {
+        if last.is_some_and(|at| now.distance(at) < RENAMED_MS) {
             return;
         }
         noted.stranger = Some((source, now));
@@ -167,7 +167,7 @@ impl Rejections {
     /// Ends the alarms whose cause is over.
     fn review(&self, conditions: &Conditions, state: &State) {
         let now = state.meta.now;
-        let is_old = |at: TimeMs| now.since(at) >= limits::REFUSALS_STAND_MS;
+        let is_old = |at: TimeMs| now.distance(at) >= limits::REFUSALS_STAND_MS;
         let mut noted = self.0.lock();
         let sites = || state.sites.values().map(|row| &row.site.trunks);
         noted.unproved.retain(|(trunk, address), at| {

@@ -69,7 +69,7 @@ impl LostCallers {
     pub fn review(&self, conditions: &Conditions, state: &State) {
         let now = state.meta.now;
         self.lacking.lock().retain(|number, known| {
-            let is_old = now.since(known.at) >= limits::REFUSALS_STAND_MS;
+            let is_old = now.distance(known.at) >= limits::REFUSALS_STAND_MS;
             let stays = !is_old && version(state, number) == known.version;
             if !stays {
                 conditions.clear(code::NUMBER_LACKING, &key_of(number));

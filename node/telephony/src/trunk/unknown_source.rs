@@ -78,7 +78,7 @@ impl NoAccount {
             let sites = state.sites.values();
             let mut trunks = sites.flat_map(|row| row.site.trunks.values());
             let is_named = trunks.any(|trunk| carrier::is_source(trunk, *source));
-            !is_named && now.since(asked.at) < limits::REFUSALS_STAND_MS
+            !is_named && now.distance(asked.at) < limits::REFUSALS_STAND_MS
         });
         let often = sources.iter();
         let often = often.filter(|(_, asked)| asked.calls >= limits::REFUSALS_TOLD);

@@ -212,7 +212,12 @@ impl World {
         self.index += 1;
         let meta = Meta {
             index: self.index,
-            stamp_ms: self.now,
+            stamp_ms: self.state(|state| {
+                state
+                    .meta
+                    .clock
+                    .stamp_of(strowger_core::time::TimeMs(self.now))
+            }),
         };
         let before = (self.check_every > 0).then(|| self.state(Before::of));
         let replies = self.copy.apply(meta, &batch);

@@ -104,6 +104,8 @@ pub fn is_for_a_call(key: &[u8]) -> bool {
         | Deadline::ConversationRetention
         | Deadline::EmailIndex(_)
         | Deadline::SmsParts(_)
+        | Deadline::ImportUndo(..)
+        | Deadline::TaskSweep
         | Deadline::Merge(..) => false,
     })
 }

@@ -90,6 +90,7 @@ fn some_seeds_of_faults_break_nothing() {
     nothing_is_broken(&outcomes);
     for activity in [
         "messages handled",
+        "clock steps",
         "redeliveries",
         "chat replies",
         "outbox deliveries",

@@ -116,9 +116,9 @@ impl State {
 
     /// Forgets callers who gave up so long ago that nobody will call them any more.
     pub(crate) fn drop_old_unreached(&mut self) {
-        let now = self.meta.now;
         let old = self.unreached.values();
-        let old = old.filter(|row| now.since(row.last_at) > limits::UNREACHED_KEPT_MS);
+        let old =
+            old.filter(|row| self.retention_age(None, row.last_at) > limits::UNREACHED_KEPT_MS);
         let old: Vec<CallId> = old.map(|row| row.id).collect();
         for id in old {
             self.unreached.remove(&id);

@@ -11,7 +11,7 @@ impl State {
     pub fn first_shift_day(&self) -> u64 {
         let days = self.sites.values().map(|row| row.site.records_days).max();
         // One more day covers night shifts and time zones.
-        (self.meta.now.0 / limits::DAY_MS)
+        (self.retention_now().0 / limits::DAY_MS)
             .saturating_sub(u64::from(days.unwrap_or(limits::RECORDS_DAYS)) + 1)
     }
 

@@ -31,7 +31,7 @@ impl State {
             .map(|row| Arc::clone(&row.site))
             .collect();
         let (mut backlogs, mut alerts) = (0, BTreeMap::new());
-        let now = self.meta.now;
+        let now = self.retention_now();
         let cutoff = |days: u32| now.before(u64::from(days) * limits::DAY_MS);
         for site in &sites {
             for (name, spec) in site
@@ -75,14 +75,14 @@ impl State {
     fn expire_cdrs(&mut self, rows: &mut dyn Rows, client: Client<'_>, cutoff: TimeMs) -> usize {
         let mut storage = read_storage(rows, client.0, client.1);
         let old = page_after(rows, Table::Cdr, storage.cdrs_swept_to, |cdr: &CdrRow| {
-            cdr.ended_at < cutoff
+            self.meta.clock.written_at(Some(cdr.id.0), cdr.ended_at) < cutoff
         });
         for cdr in &old {
             storage.cdrs_swept_to = cdr.id.0;
             if cdr.client.as_ref() != Some(client.1) {
                 continue;
             }
-            storage.records_deleted_to = storage.records_deleted_to.max(cdr.ended_at);
+            storage.records_deleted_to = storage.records_deleted_to.max(cdr.ended_at.min(cutoff));
             for (table, key) in cdr_dependants(rows, cdr) {
                 self.writer(rows).delete(table, &key);
             }
@@ -98,7 +98,12 @@ impl State {
         let mut storage = read_storage(rows, client.0, client.1);
         let (ended, after) = (keys::ended(client.0), storage.tasks_swept_to.as_deref());
         let mut old = rows.scan(Table::TaskIndex, &ended, after, PAGE);
-        old.retain(|(key, _)| keys::time_of(key).is_some_and(|at| at < cutoff));
+        let is_old = |at: TimeMs| self.meta.clock.written_at(None, at) < cutoff;
+        let expired = old
+            .iter()
+            .take_while(|(key, _)| keys::time_of(key).is_some_and(is_old))
+            .count();
+        old.truncate(expired);
         for (key, _) in &old {
             storage.tasks_swept_to = Some(key.clone());
             let Some(task) = keys::id_of(key).and_then(|id| read_task(rows, client.0, id)) else {
@@ -126,7 +131,7 @@ impl State {
             rows,
             Table::Recording,
             storage.recordings_swept_to,
-            |row: &RecordingRow| row.began_at < cutoff,
+            |row: &RecordingRow| self.meta.clock.written_at(Some(row.id.0), row.began_at) < cutoff,
         );
         if let Some(last) = old.last() {
             storage.recordings_swept_to = last.id.0;

@@ -1,6 +1,7 @@
 //! Cluster: the rules that `apply` runs.
 
 pub(crate) mod addresses;
+pub(crate) mod clock;
 pub(crate) mod failover;
 pub(crate) mod hosts;
 pub(crate) mod nodes;

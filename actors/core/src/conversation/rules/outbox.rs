@@ -16,7 +16,7 @@ use crate::ports::{Rows, Table};
 use crate::state::command::Refusal;
 use crate::state::engine::store::cut;
 use crate::state::{Of, State, Wake, decode_row};
-use crate::time::TimeMs;
+use crate::time::{TimeMs, TimeShift};
 
 impl State {
     /// Appends a message, and queues it if it is outbound.
@@ -329,6 +329,20 @@ impl State {
             self.save_conversation(rows, row);
         }
         Some(id)
+    }
+
+    /// Moves the retries and claims of all outboxes with a step of the date.
+    pub(crate) fn shift_outboxes(&mut self, rows: &mut dyn Rows, shift: TimeShift) {
+        for account in self.accounts.keys().cloned().collect::<Vec<_>>() {
+            let outbox = outbox_page(rows, (&account.0, &account.1), TimeMs(0), usize::MAX);
+            for (_, id) in outbox.into_iter().rev() {
+                if let Ok((row, message)) = self.load_message(rows, &account, id) {
+                    self.update_message(rows, &row, message, |message| {
+                        *message = shift.row(&*message)
+                    });
+                }
+            }
+        }
     }
 
     fn load_message(

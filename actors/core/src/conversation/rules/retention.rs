@@ -118,10 +118,9 @@ impl State {
             let days = self.site(&row.tenant).map_or(limits::RECORDS_DAYS, |site| {
                 site.records_days_of(row.client.as_ref())
             });
-            if row
-                .closed()
-                .is_some_and(|(at, _)| now.since(at) > u64::from(days) * limits::DAY_MS)
-            {
+            if row.closed().is_some_and(|(at, _)| {
+                self.retention_age(None, at) > u64::from(days) * limits::DAY_MS
+            }) {
                 // No message leaves the outbox without a status.
                 let messages = read::messages(rows, row.id, 0, row.messages as usize);
                 if messages.iter().any(|message| message.due.is_some()) {
@@ -139,7 +138,7 @@ impl State {
                 .scan(Table::ConversationIndex, keys::UPLOADS, None, 1)
                 .pop()
             && let Some(stored) = read::attachment(rows, AttachmentId(keys::trailing_id(&key)))
-            && now.since(stored.at) > limits::DAY_MS
+            && self.retention_age(Some(stored.file.id.0), stored.at) > limits::DAY_MS
         {
             self.delete_attachment(rows, &stored);
             pruned += 1 + stored.stored / chunk;

@@ -34,7 +34,7 @@ impl State {
     /// Forgets some questions that nobody has opened for a year. They follow a new one, whose key is a hash: so all have
     /// their turn.
     fn forget_questions(&mut self, rows: &mut dyn Rows, tenant: &TenantId, new: &[u8]) {
-        let now = self.meta.now;
+        let now = self.retention_now();
         let page = rows.scan(Table::Faq, &faqs(tenant), Some(new), limits::FAQS_LOOKED);
         let is_old = |row: &[u8]| {
             let row = decode_row::<FaqRow>(row);

@@ -99,7 +99,7 @@ impl State {
             let days = self
                 .site(&row.tenant)
                 .map_or(limits::RECORDS_DAYS, |site| site.records_days);
-            self.meta.now.since(row.at) > u64::from(days) * limits::DAY_MS
+            self.retention_age(None, row.at) > u64::from(days) * limits::DAY_MS
         };
         let expired = self
             .dead_letters

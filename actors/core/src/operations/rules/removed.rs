@@ -159,7 +159,7 @@ impl State {
     /// Deletes retained rows whose time is over.
     pub(crate) fn expire_removed(&mut self) {
         let is_expired =
-            |row: &&RemovedRow| self.meta.now.since(row.removal.at) > limits::REMOVED_KEPT_MS;
+            |row: &&RemovedRow| self.retention_age(None, row.removal.at) > limits::REMOVED_KEPT_MS;
         let expired = self
             .removed
             .values()

@@ -13,7 +13,7 @@ use std::fmt;
 use crate::acd::last_contact::contact_period;
 use crate::call::cdr::CdrRow;
 use crate::crm::keys;
-use crate::ids::TenantId;
+use crate::ids::{TenantId, mint};
 use crate::limits;
 use crate::operations::event::{EventRow, event_position};
 use crate::outbound::task::{keys as task_keys, read_task};
@@ -22,7 +22,6 @@ use crate::recording::RecordingRow;
 use crate::security::access::AuditRow;
 use crate::state::engine::store::Writer;
 use crate::state::{Deadline, State, decode_row};
-use crate::time::TimeMs;
 
 /// Rows read at once.
 const PAGE: usize = 1_024;
@@ -62,7 +61,7 @@ impl State {
     /// Finds what is old, and says when to look again.
     pub(crate) fn find_old(&mut self, rows: &dyn Rows, has_backlog: bool) -> Old {
         let now = self.meta.now;
-        let events = old_events(rows, now);
+        let events = old_events(rows, self);
         let mut next = if events.len() == limits::EVENTS_PRUNED_PER_TICK {
             limits::EVENTS_PRUNE_AGAIN_MS
         } else {
@@ -97,12 +96,14 @@ impl State {
             let days = self
                 .site(&cdr.tenant)
                 .map_or(limits::RECORDS_DAYS, |site| site.records_days);
-            if self.meta.now.since(cdr.ended_at) <= u64::from(days) * limits::DAY_MS {
+            if self.retention_age(Some(cdr.id.0), cdr.ended_at) <= u64::from(days) * limits::DAY_MS
+            {
                 break;
             }
             old.extend(cdr_dependants(rows, &cdr));
             self.pruned.records = Some(key.clone());
-            self.meta.records_deleted_to = self.meta.records_deleted_to.max(cdr.ended_at);
+            let ended_at = self.meta.clock.written_at(Some(cdr.id.0), cdr.ended_at);
+            self.meta.records_deleted_to = self.meta.records_deleted_to.max(ended_at);
             old.push((Table::Cdr, key));
             gone += 1;
         }
@@ -123,7 +124,8 @@ impl State {
                 };
                 let site = self.site(&row.tenant);
                 let days = site.map_or(limits::RECORDINGS_DAYS, |site| site.recordings.days);
-                let is_old = self.meta.now.since(row.began_at) > u64::from(days) * limits::DAY_MS;
+                let is_old = self.retention_age(Some(row.id.0), row.began_at)
+                    > u64::from(days) * limits::DAY_MS;
                 if !is_old || gone == wanted {
                     return is_old;
                 }
@@ -151,7 +153,7 @@ impl State {
     /// again.
     fn find_old_contacts(&mut self, rows: &dyn Rows, old: &mut Vec<(Table, Vec<u8>)>) -> bool {
         let wanted = limits::RECORDS_PRUNED_PER_TICK;
-        let keep_from = contact_period(self.meta.now.before(limits::RESOLVED_MS));
+        let keep_from = contact_period(self.retention_now().before(limits::RESOLVED_MS));
         let page = rows.scan(Table::Contact, &[], self.pruned.contacts.as_deref(), wanted);
         let keys = page.into_iter().map(|(key, _)| key);
         let gone: Vec<Vec<u8>> = keys.take_while(|key| key[..] < keep_from[..]).collect();
@@ -175,7 +177,7 @@ impl State {
             };
             let site = self.site(&tenant);
             let days = site.map_or(limits::RECORDS_DAYS, |site| site.records_days);
-            if self.meta.now.since(until) <= u64::from(days) * limits::DAY_MS {
+            if self.retention_age(None, until) <= u64::from(days) * limits::DAY_MS {
                 break;
             }
             old.push((Table::History, version.to_vec()));
@@ -193,10 +195,12 @@ impl State {
         let mut is_full = false;
         for (tenant, row) in &self.sites {
             let days = row.site.records_days.max(limits::TASKS_DAYS);
-            let keep_from = self.meta.now.before(u64::from(days) * limits::DAY_MS);
+            let kept_ms = u64::from(days) * limits::DAY_MS;
             let after = pruned.get(tenant).map(Vec::as_slice);
             let page = rows.scan(Table::TaskIndex, &task_keys::ended(tenant), after, wanted);
-            let is_old = |key: &[u8]| task_keys::time_of(key).is_some_and(|at| at < keep_from);
+            let is_old = |key: &[u8]| {
+                task_keys::time_of(key).is_some_and(|at| self.retention_age(None, at) > kept_ms)
+            };
             let gone = page
                 .iter()
                 .map(|(key, _)| key)
@@ -228,11 +232,13 @@ impl State {
         let wanted = limits::RECORDS_PRUNED_PER_TICK;
         let days = self.sites.values().map(|row| row.site.records_days);
         let days = days.max().unwrap_or(limits::RECORDS_DAYS);
-        let keep_from = self.meta.now.before(u64::from(days) * limits::DAY_MS);
+        let kept_ms = u64::from(days) * limits::DAY_MS;
         let page = rows.scan(Table::Audit, &[], self.pruned.audit.as_deref(), wanted);
-        let is_old =
-            |value: &[u8]| decode_row::<AuditRow>(value).is_some_and(|entry| entry.at < keep_from);
-        let gone = page.into_iter().take_while(|(_, value)| is_old(value));
+        let gone = page.into_iter().take_while(|(key, value)| {
+            let id = key.first_chunk().copied().map(u64::from_be_bytes);
+            decode_row::<AuditRow>(value)
+                .is_some_and(|entry| self.retention_age(id, entry.at) > kept_ms)
+        });
         let gone: Vec<Vec<u8>> = gone.map(|(key, _)| key).collect();
         if let Some(last) = gone.last() {
             self.pruned.audit = Some(last.clone());
@@ -260,16 +266,17 @@ pub(crate) fn cdr_dependants(rows: &dyn Rows, cdr: &CdrRow) -> Vec<(Table, Vec<u
 }
 
 /// Keys of the events that may go now, oldest first.
-fn old_events(rows: &dyn Rows, now: TimeMs) -> Vec<Vec<u8>> {
-    let keep_from = TimeMs(now.0.saturating_sub(limits::EVENTS_KEPT_MS));
+fn old_events(rows: &dyn Rows, state: &State) -> Vec<Vec<u8>> {
     let mut old: Vec<Vec<u8>> = Vec::new();
     while old.len() < limits::EVENTS_PRUNED_PER_TICK {
         let wanted = PAGE.min(limits::EVENTS_PRUNED_PER_TICK - old.len());
         let page = rows.scan(Table::Event, &[], old.last().map(Vec::as_slice), wanted);
         let read = page.len();
         let stale = page.into_iter().take_while(|(key, value)| {
-            let past = decode_row::<EventRow>(value).is_none_or(|event| event.at < keep_from);
-            past && event_position(key).is_some()
+            let id = event_position(key).map(|(index, _)| mint(index, u16::MAX));
+            let is_old =
+                |event: EventRow| state.retention_age(id, event.at) > limits::EVENTS_KEPT_MS;
+            id.is_some() && decode_row(value).is_none_or(is_old)
         });
         let before = old.len();
         old.extend(stale.map(|(key, _)| key));

@@ -87,8 +87,15 @@ impl State {
         self.note_hours();
     }
 
+    /// The date has stepped.
+    pub(crate) fn look_at_all_hours(&mut self) {
+        for key in self.hours.keys().cloned().collect::<Vec<_>>() {
+            self.look_at_hours(&key);
+        }
+    }
+
     /// Takes in times that reach further. Times that were worked out from another site, or reach
-    /// less far than the known ones, change nothing.
+    /// less far than the known ones, change nothing, unless the date has stepped back.
     pub(crate) fn hours_set(
         &mut self,
         tenant: &TenantId,
@@ -99,10 +106,11 @@ impl State {
         if current != Some(site_version) {
             return Reply::Refused(Refusal::Stale);
         }
+        let is_stale = std::mem::take(&mut self.meta.clock.has_stale_hours);
         for times in times {
             let key = (tenant.clone(), times.name.clone());
             let row = self.hours.get(&key);
-            if row.is_some_and(|row| row.times.until < times.until)
+            if row.is_some_and(|row| is_stale || row.times.until < times.until)
                 && let Some(row) = self.hours.get_mut(&key)
             {
                 row.times = times;

@@ -142,6 +142,15 @@ impl State {
         if self.tokens.get(&token).is_none_or(|row| row.is_valid(now)) {
             return;
         }
+        // It is refused by now, but works again if the date turns out to be wrong.
+        let confirmed = now.before(self.meta.clock.unconfirmed_ms);
+        if self
+            .tokens
+            .get(&token)
+            .is_some_and(|row| !row.is_session && row.is_valid(confirmed))
+        {
+            return self.at(now.plus(limits::DAY_MS), Deadline::Token(token));
+        }
         if let Some(row) = self.tokens.remove(&token) {
             self.token_removed(row, "token.ended");
         }

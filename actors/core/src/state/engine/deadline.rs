@@ -63,6 +63,8 @@ pub enum Deadline {
     Outage(String),
     /// An entry of a fax outbox is due.
     Fax,
+    /// Campaign tasks are moved back after a correction of the date.
+    TaskSweep,
     /// An agent loan expires.
     Loans,
     /// A conversation needs a review.
@@ -104,6 +106,7 @@ impl State {
             | Deadline::Registration(..)
             | Deadline::Events
             | Deadline::Loans
+            | Deadline::TaskSweep
             | Deadline::Conversation(_)
             | Deadline::ConversationRouting
             | Deadline::ConversationRetention

@@ -140,6 +140,14 @@ impl State {
         self.conversation_index = self.derived_conversation_index();
     }
 
+    /// Rebuilds the indexes that contain instants.
+    pub(crate) fn reindex_times(&mut self) {
+        self.lines = self.indexes().lines;
+        self.callback_index = CallbackIndex::of(self.callbacks.values());
+        self.dispatch = self.derived_dispatch();
+        self.conversation_index = self.derived_conversation_index();
+    }
+
     /// Says which indexes of calls and agents a restart would change. A node that has restarted would then decide
     /// otherwise than the others.
     pub(crate) fn check_indexes(&self, broken: &mut Vec<String>) {

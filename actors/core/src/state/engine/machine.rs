@@ -16,6 +16,7 @@ use crate::ids::{AgentId, CallId, Extension, NodeId, QueueName, RecordingId, Ten
 use crate::limits;
 use crate::operations::event::EventRow;
 use crate::pbx::registration::{Binding, Register};
+use crate::ports::time::{ClockStep, LogTime};
 use crate::ports::{IncarnationNumber, Machine, Meta, NodeNumber, Proposal, Rows, RowsRead, Table};
 use crate::security::access::{AuditRow, Author};
 use crate::state::command::{Action, Command, Given, Late, Refusal, Reply, TaskReply};
@@ -460,6 +461,15 @@ impl Machine for ExchangeMachine {
         }
     }
 
+    fn time(&self) -> LogTime {
+        let state = self.state.read();
+        LogTime {
+            stamp_ms: state.meta.clock.stamp_of(state.meta.now),
+            offset_ms: state.meta.clock.offset_ms,
+            can_step: state.has_level(3),
+        }
+    }
+
     fn state_hash(&self) -> [u8; 16] {
         self.state.read().meta.hash
     }
@@ -468,9 +478,9 @@ impl Machine for ExchangeMachine {
 impl State {
     /// Opens an entry.
     pub(super) fn begin(&mut self, rows: &mut dyn Rows, meta: Meta) {
-        let before = self.meta.now;
         self.meta.index = meta.index;
-        self.meta.now = before.max(TimeMs(meta.stamp_ms));
+        let before = self.meta.now;
+        self.advance_clock(meta.stamp_ms);
         if let Ok(step) = self.enter_step(|| Step::new(ENTRY_START, &())) {
             self.leave_standstill_out(before);
             self.complete_wrap_ups(rows);
@@ -603,6 +613,7 @@ impl State {
     pub(super) fn apply(&mut self, rows: &mut dyn Rows, command: Command) -> Reply {
         self.note_hours();
         let reply = self.carry_out(rows, command);
+        self.sweep_tasks(rows);
         self.follow_respondents(rows);
         self.give_tasks(rows);
         self.rebalance();
@@ -735,6 +746,8 @@ impl State {
                 incarnation,
                 host,
             } => self.host_told((node, incarnation), host),
+            Command::ClockStep(step) => self.step_clock(rows, step),
+            Command::ConfirmDate(seen) => self.confirm_date(seen),
             Command::Raise { level } => self.raise(level),
             Command::Conditions {
                 node,
@@ -880,8 +893,8 @@ impl State {
             }
             Deadline::Callback(id) => self.callback_due(id),
             Deadline::Usage(tenant, extension) => self.usage_due(&(tenant, extension)),
-            // The hours are noted already: every command begins with that.
-            Deadline::Hours(..) => {}
+            // Every command looks at these.
+            Deadline::Hours(..) | Deadline::TaskSweep => {}
             Deadline::Token(id) => self.token_due(id),
             Deadline::Subscription(tenant, by, tag) => {
                 self.subscription_due((tenant, by, tag));
@@ -981,6 +994,11 @@ pub fn encode_command(command: &Command) -> Vec<u8> {
         Command::Register(register) => encode_in_order(&Frequent::Register(register)),
         _ => encode_row(command),
     }
+}
+
+/// Encodes the command for a step of the cluster clock.
+pub fn encode_step(step: ClockStep) -> Vec<u8> {
+    encode_command(&Command::ClockStep(step))
 }
 
 /// Decodes a command; `None` when this version does not know it.

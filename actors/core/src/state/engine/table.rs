@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 
 use crate::ports::{RowsRead, Table};
 use crate::state::engine::store::{Writer, for_each};
+use crate::time::TimeShift;
 
 /// A kind of row that the state holds in memory.
 pub trait StateRow: Serialize + DeserializeOwned {
@@ -97,6 +98,13 @@ impl<R: StateRow> RowTable<R> {
             note(fresh, key);
             row
         })
+    }
+
+    /// Moves every instant in every row.
+    pub(crate) fn shift_times(&mut self, shift: TimeShift) {
+        for row in self.iter_mut_if(|_| true) {
+            *row = shift.row(&*row);
+        }
     }
 
     /// Adds a row, or replaces the one with its key.

@@ -21,14 +21,12 @@ use crate::targets::metric::{Metric, Sample};
 impl State {
     /// Starts new and edited canaries. A rollback outlives edits, and its removal from the site for a while.
     pub(crate) fn site_canaries(&mut self, before: Option<&Site>, site: &Site) {
-        let now = self.meta.now;
         let is_gone = |row: &&CanaryRow| {
             row.tenant == site.tenant
                 && !site.canaries.contains_key(&row.name)
-                && row
-                    .rollback
-                    .as_ref()
-                    .is_none_or(|rollback| now.since(rollback.at) > limits::REMOVED_KEPT_MS)
+                && row.rollback.as_ref().is_none_or(|rollback| {
+                    self.retention_age(None, rollback.at) > limits::REMOVED_KEPT_MS
+                })
         };
         let gone: Vec<String> = self
             .canaries

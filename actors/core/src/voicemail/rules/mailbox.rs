@@ -417,7 +417,6 @@ impl State {
 
     /// Deletes messages whose days are over, a few at a time.
     pub(crate) fn drop_old_messages(&mut self) {
-        let now = self.meta.now;
         let is_old = |row: &&MessageRow| {
             let site = self.site(&row.tenant);
             let days = site.map_or(limits::MAILBOX_DAYS, |site| site.mailboxes.days);
@@ -426,7 +425,10 @@ impl State {
             } else {
                 Some(row.left_at)
             };
-            since.is_some_and(|since| now.since(since) > u64::from(days) * limits::DAY_MS)
+            let id = (!row.is_greeting).then_some(row.id.0);
+            since.is_some_and(|since| {
+                self.retention_age(id, since) > u64::from(days) * limits::DAY_MS
+            })
         };
         let old = self.messages.values().filter(is_old);
         let old = old.take(limits::RECORDS_PRUNED_PER_TICK);

@@ -1,0 +1,268 @@
+//! The cluster clock, without I/O. `docs/internals/time.md` has the design.
+//!
+//! Stamps advance with the monotonic clock, and followers track the leader's. System clocks only vote on the date,
+//! which moves no further than a majority of the voters supports.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use strowger_port::NodeNumber;
+use strowger_port::time::{ClockStep, LogTime, OUTAGE_MS_MAX, StepCause};
+
+use crate::BootTime;
+use crate::limits::CLOCK_OFFSET_MAX_MS;
+
+/// Older readings of a peer's clock do not count. Peers send five to ten a second.
+const READING_AGE_MAX: Duration = Duration::from_secs(1);
+/// How long a starting leader waits for a majority of clocks to agree.
+const START_WAIT: Duration = Duration::from_secs(1);
+/// How long a running cluster must see the same error before it steps. A delayed reading looks like a slow clock.
+const STEP_DELAY: Duration = Duration::from_secs(2);
+/// Smaller errors are slewed, by one part in this many.
+const SLEW_DIVISOR: i64 = 100;
+/// The leader prefers its own clock this close to the majority's, because it reads it without delay.
+const OWN_CLOCK_MARGIN_MS: i64 = 100;
+/// 2026-01-01, before the first release. A clock that shows less has lost its battery, and has no vote.
+const EARLIEST_DATE_MS: i64 = 1_767_225_600_000;
+
+/// One node's view of cluster time.
+#[derive(Default)]
+pub struct ClusterClock(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// The stamp at boot time zero, in µs.
+    base_us: i64,
+    log: LogTime,
+    is_synced: bool,
+    /// System clocks have agreed with the date since this process started.
+    was_confirmed: bool,
+    readings: BTreeMap<NodeNumber, (u64, BootTime)>,
+    steering: Option<Steering>,
+}
+
+/// Exists while this node leads.
+#[derive(Clone, Copy)]
+struct Steering {
+    since: BootTime,
+    last: BootTime,
+    /// An error that needs a step, and when it appeared.
+    error: Option<(i64, BootTime)>,
+}
+
+impl ClusterClock {
+    /// The stamp for a new entry.
+    pub fn stamp_ms(&self, now: BootTime) -> u64 {
+        unsigned(self.0.lock().stamp(now))
+    }
+
+    /// The date, in ms since 1970 UTC. Until [`Self::is_synced`] it lacks the downtime; `None` with an empty log.
+    pub fn date_ms(&self, now: BootTime) -> Option<u64> {
+        let state = self.0.lock();
+        (state.is_synced || state.log.stamp_ms > 0).then(|| unsigned(state.date(now)))
+    }
+
+    /// False until this process has heard the leader's time, or has polled the voters as leader. It may not stamp before.
+    pub fn is_synced(&self) -> bool {
+        self.0.lock().is_synced
+    }
+
+    /// The state machine has been loaded, or has applied entries.
+    pub fn applied(&self, log: LogTime, now: BootTime) {
+        let mut state = self.0.lock();
+        let stamp = log.stamp_ms.cast_signed();
+        // This node may have measured the downtime that another leader has just added to the offset.
+        let was_stepped = log.offset_ms != state.log.offset_ms && state.steering.is_none();
+        if was_stepped || stamp > state.stamp(now) {
+            state.set_stamp(stamp, now);
+        }
+        state.log = log;
+    }
+
+    /// Tracks the leader, whose stamp now lies in `bounds`.
+    pub fn follow(&self, bounds: RangeInclusive<u64>, system_ms: u64, now: BootTime) {
+        let mut state = self.0.lock();
+        let own = unsigned(state.stamp(now));
+        let lowest = state.log.stamp_ms.max(*bounds.start());
+        let stamp = own.min(*bounds.end()).max(lowest);
+        if stamp != own {
+            state.set_stamp(stamp.cast_signed(), now);
+        }
+        state.was_confirmed |= agrees(system_ms.cast_signed(), state.date(now));
+        state.is_synced = true;
+    }
+
+    /// Stores a reading of a node's system clock.
+    pub fn read(&self, node: NodeNumber, system_ms: u64, now: BootTime) {
+        self.0.lock().readings.insert(node, (system_ms, now));
+    }
+
+    /// Compares the date with the voters' clocks. Call it regularly on a leader that has applied its predecessors' entries.
+    /// Append a returned step with the stamp of `now`, and report its commit to [`Self::stepped`].
+    pub fn steer(
+        &self,
+        (own, system_ms): (NodeNumber, u64),
+        voters: &[NodeNumber],
+        now: BootTime,
+    ) -> Option<ClockStep> {
+        let mut state = self.0.lock();
+        state.readings.insert(own, (system_ms, now));
+        if state.log.stamp_ms == 0 {
+            state.set_stamp(system_ms.cast_signed(), now);
+            state.is_synced = true;
+            return None;
+        }
+        let fresh = Steering {
+            since: now,
+            last: now,
+            error: None,
+        };
+        let before = state
+            .steering
+            .filter(|known| now.since(known.last) < READING_AGE_MAX)
+            .unwrap_or(fresh);
+        let (poll, date) = (state.poll(voters, now), state.date(now));
+        let error = poll.target(date, system_ms.cast_signed()) - date;
+        let lasting = before
+            .error
+            .filter(|(known, _)| agrees(*known, error))
+            .unwrap_or((error, now));
+        state.steering = Some(Steering {
+            since: before.since,
+            last: now,
+            error: Some(lasting),
+        });
+        if !state.is_synced {
+            let is_decided = poll.is_complete || poll.confirms(date + error);
+            if !is_decided && now.since(before.since) < START_WAIT {
+                return None;
+            }
+            let step = (error > 0 || !agrees(error, 0))
+                .then(|| state.step(error, StepCause::Start, now))
+                .flatten();
+            state.is_synced = step.is_none();
+            return step;
+        }
+        if agrees(error, 0) {
+            state.was_confirmed |= poll.confirms(date);
+            let most_us = micros(now.since(before.last)) / SLEW_DIVISOR;
+            state.base_us += (error * 1_000).clamp(-most_us, most_us);
+            return None;
+        }
+        let cause = if state.was_confirmed {
+            StepCause::Jump
+        } else {
+            StepCause::LateMajority
+        };
+        (now.since(lasting.1) >= STEP_DELAY)
+            .then(|| state.step(error, cause, now))
+            .flatten()
+    }
+
+    /// This leader's step is committed and applied.
+    pub fn stepped(&self) {
+        self.0.lock().is_synced = true;
+    }
+
+    /// This node does not lead.
+    pub fn resign(&self) {
+        self.0.lock().steering = None;
+    }
+}
+
+impl State {
+    fn stamp(&self, now: BootTime) -> i64 {
+        self.base_us
+            .saturating_add(micros(now.since(BootTime::default())))
+            / 1_000
+    }
+
+    fn set_stamp(&mut self, stamp: i64, now: BootTime) {
+        self.base_us = stamp.saturating_mul(1_000) - micros(now.since(BootTime::default()));
+    }
+
+    fn date(&self, now: BootTime) -> i64 {
+        self.stamp(now).saturating_add(self.log.offset_ms)
+    }
+
+    /// Before level 3 only the stamps can move the date, and retention follows them. So they bridge an outage, but no more.
+    fn step(&mut self, error: i64, cause: StepCause, now: BootTime) -> Option<ClockStep> {
+        if self.log.can_step {
+            let date_ms = unsigned(self.date(now) + error);
+            return Some(ClockStep { date_ms, cause });
+        }
+        if cause != StepCause::Jump && unsigned(error) <= OUTAGE_MS_MAX {
+            self.base_us += error.max(0) * 1_000;
+        }
+        None
+    }
+
+    fn poll(&self, voters: &[NodeNumber], now: BootTime) -> Poll {
+        let mut clocks: Vec<i64> = voters
+            .iter()
+            .filter_map(|voter| self.readings.get(voter))
+            .filter(|(_, at)| now.since(*at) < READING_AGE_MAX)
+            .map(|(ms, at)| {
+                ms.cast_signed()
+                    .saturating_add(micros(now.since(*at)) / 1_000)
+            })
+            .collect();
+        let is_complete = clocks.len() == voters.len();
+        clocks.retain(|clock| *clock >= EARLIEST_DATE_MS);
+        clocks.sort_unstable();
+        Poll {
+            clocks,
+            majority: voters.len() / 2 + 1,
+            is_complete,
+        }
+    }
+}
+
+/// The voters' system clocks at one moment.
+struct Poll {
+    /// Ascending.
+    clocks: Vec<i64>,
+    majority: usize,
+    is_complete: bool,
+}
+
+impl Poll {
+    /// The time nearest to `date` that no majority finds too early or too late.
+    fn target(&self, date: i64, own: i64) -> i64 {
+        let earliest = self.clocks.iter().nth_back(self.majority - 1);
+        let Some((earliest, latest)) = earliest.zip(self.clocks.get(self.majority - 1)) else {
+            return date;
+        };
+        let target = date.max(*earliest).min(*latest);
+        if (own - target).abs() <= OWN_CLOCK_MARGIN_MS {
+            own
+        } else {
+            target
+        }
+    }
+
+    fn confirms(&self, date: i64) -> bool {
+        self.clocks
+            .iter()
+            .filter(|clock| agrees(**clock, date))
+            .count()
+            >= self.majority
+    }
+}
+
+fn agrees(one: i64, other: i64) -> bool {
+    one.abs_diff(other) <= CLOCK_OFFSET_MAX_MS.unsigned_abs()
+}
+
+fn micros(span: Duration) -> i64 {
+    i64::try_from(span.as_micros()).unwrap_or(i64::MAX)
+}
+
+fn unsigned(ms: i64) -> u64 {
+    u64::try_from(ms).unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,109 @@
+//! A leader's decisions for given system clocks.
+
+use super::*;
+
+const START: i64 = 1_900_000_000_000;
+const DAY: i64 = 86_400_000;
+const YEAR: i64 = 365 * DAY;
+
+struct Leader {
+    clock: ClusterClock,
+    elapsed: i64,
+    steps: Vec<StepCause>,
+}
+
+impl Leader {
+    fn after_outage(outage: i64, can_step: bool) -> Self {
+        let clock = ClusterClock::default();
+        let log = LogTime {
+            stamp_ms: unsigned(START - outage),
+            offset_ms: 0,
+            can_step,
+        };
+        clock.applied(log, BootTime::default());
+        Self {
+            clock,
+            elapsed: 0,
+            steps: Vec::new(),
+        }
+    }
+
+    /// Runs with these errors of the voters' clocks, its own first; other voters are down. Returns the date's error.
+    fn run(&mut self, ms: i64, errors: &[i64]) -> i64 {
+        let mut now = BootTime::default();
+        for _ in 0..ms / 100 {
+            self.elapsed += 100;
+            now = BootTime::after(Duration::from_millis(unsigned(self.elapsed)));
+            let shows = |error: i64| unsigned(START + self.elapsed + error);
+            for (node, error) in (1..).zip(errors) {
+                self.clock.read(node, shows(*error), now);
+            }
+            if let Some(step) = self.clock.steer((1, shows(errors[0])), &[1, 2, 3], now) {
+                let stamp_ms = self.clock.stamp_ms(now);
+                let offset_ms = step.date_ms.cast_signed() - stamp_ms.cast_signed();
+                self.clock.applied(
+                    LogTime {
+                        stamp_ms,
+                        offset_ms,
+                        can_step: true,
+                    },
+                    now,
+                );
+                self.clock.stepped();
+                self.steps.push(step.cause);
+            }
+        }
+        self.clock.date_ms(now).expect("a log").cast_signed() - START - self.elapsed
+    }
+}
+
+#[test]
+fn a_start_moves_the_date_as_far_as_a_majority_supports() {
+    let cases: [(&[i64], i64); 7] = [
+        (&[YEAR, 0, 0], 0),
+        (&[-YEAR, 0, 0], 0),
+        (&[YEAR, -YEAR, 0], 0),
+        (&[YEAR, 0], 0),
+        (&[-YEAR, 0], -2 * DAY),
+        (&[YEAR], -2 * DAY),
+        (&[-START, -START, -START], -2 * DAY),
+    ];
+    for (errors, expected) in cases {
+        let mut leader = Leader::after_outage(2 * DAY, true);
+        assert_eq!(leader.run(5_000, errors), expected, "{errors:?}");
+        assert!(leader.clock.is_synced(), "calls continue with {errors:?}");
+        assert_eq!(leader.run(5_000, &[errors[0], 0, 0]), 0);
+        assert!(!leader.steps.contains(&StepCause::Jump), "{errors:?}");
+    }
+}
+
+#[test]
+fn a_running_cluster_follows_only_a_lasting_majority() {
+    for jump in [YEAR, -YEAR, 3_000] {
+        let mut leader = Leader::after_outage(DAY, true);
+        leader.run(1_000, &[0, 0, 0]);
+        assert_eq!(leader.run(9_000, &[jump, 0, 0]), 0);
+        assert_eq!(leader.run(9_000, &[jump, 0]), 0);
+        assert_eq!(leader.run(1_500, &[0, jump, jump]), 0);
+        assert_eq!(leader.run(1_500, &[0, jump, jump]), jump);
+        assert_eq!(leader.steps, [StepCause::Start, StepCause::Jump]);
+    }
+}
+
+#[test]
+fn small_errors_are_slewed() {
+    let mut leader = Leader::after_outage(0, true);
+    leader.run(1_000, &[0, 0, 0]);
+    assert_eq!(leader.run(10_000, &[300, 300, 0]), 100);
+    assert_eq!(leader.run(30_000, &[300, 300, 0]), 300);
+    assert_eq!(leader.steps, []);
+}
+
+#[test]
+fn an_older_level_bridges_only_an_outage() {
+    for (outage, error) in [(3 * DAY, 0), (YEAR, -YEAR), (-YEAR, YEAR)] {
+        let mut leader = Leader::after_outage(outage, false);
+        assert_eq!(leader.run(5_000, &[0, 0, 0]), error);
+        assert!(leader.clock.is_synced() && leader.steps.is_empty());
+    }
+}

@@ -1,0 +1,37 @@
+//! Cluster time between Raft and the state machine: the date is an entry's stamp plus a replicated offset.
+
+use serde::{Deserialize, Serialize};
+
+/// The longest gap that passes for an outage, in ms. Five days cover Easter.
+pub const OUTAGE_MS_MAX: u64 = 5 * 86_400_000;
+
+/// The time of the last applied entry.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LogTime {
+    /// The highest stamp; 0 in an empty log.
+    pub stamp_ms: u64,
+    /// The date minus the stamp.
+    pub offset_ms: i64,
+    /// The active feature level has [`ClockStep`].
+    pub can_step: bool,
+}
+
+/// Sets the date, forwards or backwards. Repeating it is harmless.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClockStep {
+    /// The date of the entry that contains the step, in ms since 1970 UTC.
+    pub date_ms: u64,
+    /// Why the date was different.
+    pub cause: StepCause,
+}
+
+/// The circumstances of a [`ClockStep`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StepCause {
+    /// The cluster has just started, so nobody measured the time since its last entry.
+    Start,
+    /// It has been running on a date that no majority had confirmed.
+    LateMajority,
+    /// Most clocks left a confirmed date.
+    Jump,
+}

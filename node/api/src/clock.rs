@@ -1,0 +1,23 @@
+//! Cluster time.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// Cluster time, and how far retention trusts it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ClusterClock {
+    /// The time that new records get.
+    pub now_at: String,
+    /// The time by which data expires.
+    pub retention_at: String,
+    /// The size of the jumps that await confirmation; 0 if there are none.
+    pub unconfirmed_ms: u64,
+}
+
+/// An operator's confirmation of the date.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DateConfirmation {
+    /// Today in the site's time zone, such as `2027-03-01`.
+    pub date: String,
+}

@@ -1,0 +1,61 @@
+//! The daemon's two clocks: cluster time, for everything that it decides, and the system clock, which only votes.
+
+use std::sync::OnceLock;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use strowger_cluster::limits::CLOCK_OFFSET_MAX_MS;
+use strowger_cluster::{Cluster, beat};
+use strowger_core::ids::NodeId;
+use strowger_core::time::TimeMs;
+
+use crate::alarms::{Conditions, Severity};
+use crate::fault::code;
+use crate::{clock_offset, limits};
+
+/// Checks in a row that must find skew. By then cluster time has followed a majority.
+const SKEW_CHECKS: u32 = 4;
+
+type Reader = Box<dyn Fn() -> Option<u64> + Send + Sync>;
+
+static CLUSTER_TIME: OnceLock<Reader> = OnceLock::new();
+
+/// Makes [`wall`] follow this cluster for the rest of the process.
+pub fn follow(cluster: &Cluster) {
+    CLUSTER_TIME.get_or_init(|| cluster.synced_clock());
+}
+
+/// Cluster time; the system clock in offline tools, and until a node has had a leader.
+pub fn wall() -> TimeMs {
+    CLUSTER_TIME
+        .get()
+        .and_then(|read| read())
+        .map_or_else(system, TimeMs)
+}
+
+/// The system clock.
+pub fn system() -> TimeMs {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH);
+    TimeMs(u64::try_from(since.unwrap_or_default().as_millis()).unwrap_or(u64::MAX))
+}
+
+/// Reports a system clock that differs from cluster time. As a condition, the alarm reaches every node.
+pub async fn watch_skew(node: NodeId, conditions: Conditions) {
+    let mut every = beat::every(limits::CHECK_INTERVAL);
+    let (key, mut checks) = (node.to_string(), 0_u32);
+    loop {
+        every.tick().await;
+        let offset_ms = system().0.cast_signed() - wall().0.cast_signed();
+        checks = checks.saturating_add(1);
+        if offset_ms.abs() <= CLOCK_OFFSET_MAX_MS {
+            checks = 0;
+            conditions.clear(code::CLOCK_OFFSET, &key);
+        } else if checks >= SKEW_CHECKS {
+            let what = format!(
+                "the system clock is {} cluster time",
+                clock_offset::off(offset_ms)
+            );
+            let next = "compare `strowger clock show` with the real time; correct the wrong clocks and enable NTP";
+            conditions.raise(code::CLOCK_OFFSET, &key, Severity::Critical, what, next);
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! The real cluster clock over system clocks that step, and the invariants of time. The wiring repeats `cluster/src/clock.rs`.
+
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::ports::{Machine, Proposal, RequestId};
+use strowger_core::state::State;
+use strowger_core::state::engine::machine::encode_step;
+use strowger_lease::ClusterClock;
+
+use crate::world::World;
+
+const HOUR: i64 = 3_600_000;
+const DAY: i64 = 24 * HOUR;
+/// The errors of a wrong clock, in ms.
+const STEPS: [i64; 6] = [365 * DAY, -200 * DAY, 2 * HOUR, -2 * HOUR, 3 * DAY, -5_000];
+/// The model of the customers knows business hours only for the length of a run.
+const STEP_WITH_CUSTOMERS: i64 = 30_000;
+/// Ordinary skew, and the errors of reading a clock.
+const SLACK_MS: u64 = 1_000;
+
+/// The errors of the system clocks, apart from ordinary skew.
+#[derive(Default)]
+pub struct Clocks {
+    /// The error that all clocks share.
+    common_ms: i64,
+    /// The one node with a further error, and that error.
+    odd: Option<(u64, i64)>,
+    was_majority_wrong: bool,
+    /// The term and index of a step that is not applied yet.
+    pending: Option<(u64, u64)>,
+    /// The date of the last applied entry.
+    date_ms: u64,
+}
+
+impl World {
+    /// A node's view of cluster time, in ms since 1970.
+    pub fn clock(&self, node: u64) -> u64 {
+        let date = self
+            .cluster_clock(node)
+            .and_then(|clock| clock.date_ms(self.boot_time()));
+        date.unwrap_or_else(|| self.system_clock(node))
+    }
+
+    /// The cluster clock of a running node.
+    pub fn cluster_clock(&self, node: u64) -> Option<&ClusterClock> {
+        Some(&self.nodes.get(&node)?.life.as_ref()?.clock)
+    }
+
+    fn system_clock(&self, node: u64) -> u64 {
+        let skew = self.nodes.get(&node).map_or(0, |node| node.clock_offset_ms);
+        let odd = self
+            .clocks
+            .odd
+            .filter(|(odd, _)| *odd == node)
+            .map_or(0, |(_, ms)| ms);
+        (self.plan.start_ms + self.now()).saturating_add_signed(skew + odd + self.clocks.common_ms)
+    }
+
+    /// Sometimes steps one clock, or all of them.
+    pub fn disturb_clocks(&mut self, node: u64) {
+        let step = self.chance.pick(&STEPS).copied().unwrap_or(DAY);
+        match self.chance.within(0, 9) {
+            // It stays the same node, because the readings of two would overlap and form a majority.
+            0..=1 => self.clocks.odd = Some((self.clocks.odd.map_or(node, |(odd, _)| odd), step)),
+            2 if self.clocks.common_ms != 0 => self.clocks.common_ms = 0,
+            2 if self.level_in_force() >= 3 => {
+                self.clocks.common_ms = if self.plan.customers > 0 {
+                    STEP_WITH_CUSTOMERS
+                } else {
+                    step
+                };
+                self.clocks.was_majority_wrong = true;
+            }
+            _ => return,
+        }
+        self.count("clock steps");
+        self.note(&format!(
+            "clocks are off by {} ms, and {:?}",
+            self.clocks.common_ms, self.clocks.odd
+        ));
+    }
+
+    fn level_in_force(&self) -> u32 {
+        let lives = self.nodes.values().filter_map(|node| node.life.as_ref());
+        lives
+            .map(|life| life.state.read().meta.feature_level)
+            .max()
+            .unwrap_or(0)
+    }
+
+    /// Corrects all clocks.
+    pub fn correct_clocks(&mut self) {
+        (self.clocks.common_ms, self.clocks.odd) = (0, None);
+    }
+
+    /// A node's state has been loaded, or has advanced.
+    pub fn clock_applied(&self, node: u64) {
+        if let Some(life) = self.nodes.get(&node).and_then(|node| node.life.as_ref()) {
+            if !self.leads(node) {
+                life.clock.resign();
+            }
+            life.clock.applied(life.machine.time(), self.boot_time());
+        }
+    }
+
+    /// The clock readings of a lease renewal.
+    pub fn exchange_clocks(&self, leader: u64, node: u64) {
+        let (now, system_ms) = (self.boot_time(), self.system_clock(node));
+        if let Some((leader, follower)) = self.cluster_clock(leader).zip(self.cluster_clock(node)) {
+            leader.read(node, system_ms, now);
+            if leader.is_synced() {
+                let stamp_ms = leader.stamp_ms(now);
+                follower.follow(stamp_ms - 2..=stamp_ms + 2, system_ms, now);
+            }
+        }
+    }
+
+    /// Lets the leader compare the clocks, and append a step.
+    pub fn steer_clock(&mut self, leader: u64) {
+        let (now, term, own) = (
+            self.boot_time(),
+            self.agreement.term,
+            (leader, self.system_clock(leader)),
+        );
+        let (voters, is_current) = (
+            Vec::from_iter(1..=self.plan.nodes),
+            self.leads_up_to_date(leader),
+        );
+        let Some(node) = self.nodes.get_mut(&leader) else {
+            return;
+        };
+        let Some(life) = node.life.as_mut() else {
+            return;
+        };
+        if !is_current {
+            return life.clock.resign();
+        }
+        match self.clocks.pending.filter(|(of, _)| *of == term) {
+            Some((_, index)) if node.disk.applied < index => return,
+            Some(_) => life.clock.stepped(),
+            None => {}
+        }
+        self.clocks.pending = None;
+        if let Some(step) = life.clock.steer(own, &voters, now) {
+            life.sequence += 1;
+            let request = RequestId {
+                node: leader,
+                incarnation: life.incarnation,
+                sequence: life.sequence,
+            };
+            self.push_entry(
+                leader,
+                vec![Proposal {
+                    request,
+                    command: encode_step(step),
+                }],
+                Vec::new(),
+            );
+            self.clocks.pending = Some((term, self.agreement.last()));
+        }
+    }
+
+    /// Checks the time of an entry, and the durations of its CDRs.
+    pub fn check_time(&mut self, state: &State, cdrs: &[CdrRow]) {
+        let (real, date) = (self.plan.start_ms + self.now(), state.meta.now.0);
+        let before = std::mem::replace(&mut self.clocks.date_ms, date);
+        if !self.clocks.was_majority_wrong && (date > real + SLACK_MS || date + SLACK_MS < before) {
+            self.broken(
+                "cluster-time",
+                format!("a minority moved the date from {before} to {date} at {real}"),
+            );
+        }
+        // Catching up with what passed for an outage takes as long as the outage.
+        if state.retention_now().0 > real + self.now() + SLACK_MS {
+            self.broken(
+                "early-retention",
+                format!("data expires by {} at {real}", state.retention_now()),
+            );
+        }
+        for cdr in cdrs {
+            if cdr.ended_at < cdr.started_at
+                || cdr.ended_at.since(cdr.started_at) > self.now() + HOUR.unsigned_abs()
+            {
+                self.broken(
+                    "call-duration",
+                    format!(
+                        "{} lasted from {} to {}",
+                        cdr.call, cdr.started_at, cdr.ended_at
+                    ),
+                );
+            }
+        }
+    }
+
+    /// True once the leader's date is the real one.
+    pub fn is_date_right(&self) -> bool {
+        let date = self.clock(self.agreement.leader.unwrap_or(0));
+        date.abs_diff(self.plan.start_ms + self.now()) <= SLACK_MS
+    }
+}
