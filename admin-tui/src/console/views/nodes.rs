@@ -4,7 +4,7 @@ use strowger_api::Node;
 
 use super::{Line, Look, field, heading, plain};
 use crate::console::grid::{
-    Cell, Column, Grid, Tone, left, maybe, maybe_number, number, right, row, words,
+    Cell, Column, Grid, Tone, left, maybe, maybe_number, number, right, row, vital, words,
 };
 use crate::console::target::Kind;
 use crate::limits;
@@ -18,7 +18,7 @@ pub static COLUMNS: [Column; 9] = [
     right("APPLIED", 7),
     right("LAG", 4),
     right("CALLS", 5),
-    left("VERSION", 7),
+    vital("VERSION", 7),
     left("ADDRESSES", 9),
 ];
 
@@ -33,12 +33,20 @@ pub fn grid(look: &Look<'_>) -> Grid {
             maybe_number(node.applied),
             lag(node.lag),
             number(node.calls),
-            maybe(node.version.as_deref()),
+            maybe(node.version.as_deref().map(short_version)),
             words(&node.service_addresses.join(" ")),
         ];
         row(Kind::Node, &node.id, cells).urgent(node.state == "down")
     });
     Grid::new(&COLUMNS, rows.collect(), look.words)
+}
+
+/// A release's number, or a development build's fingerprint. The details have the full version.
+fn short_version(version: &str) -> &str {
+    let build = version.split_once('+').map(|(_, build)| build);
+    build
+        .and_then(|build| build.split_once('.'))
+        .map_or(version, |(_, fingerprint)| fingerprint)
 }
 
 /// How much of a resource is in use.
