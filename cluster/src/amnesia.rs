@@ -10,8 +10,8 @@
 //!
 //! "Enough" means as many as form a majority together with the node itself; without them nothing
 //! can be decided anyway. The node waits for an answer or a timeout of every peer, because a loss
-//! may be known to only one of them. A node that has lost data writes that down and stays out for
-//! good, because the incarnation rises with each start and would hide the loss.
+//! may be known to only one of them. A node that has lost data writes that down and stays out until
+//! it is repaired, because the incarnation rises with each start and would hide the loss.
 //!
 //! Invariant: the compared values never fall on a disk that keeps synced data. Committed entries
 //! are never removed, and votes and incarnations only rise.
@@ -103,6 +103,14 @@ fn stored_position(store: &Store, node: NodeNumber) -> Result<Option<Seen>, Stor
     }
 }
 
+/// The highest incarnation and vote of `node` that this node has seen.
+pub(crate) fn last_seen(
+    store: &Store,
+    node: NodeNumber,
+) -> Result<(IncarnationNumber, Option<Vote>), StoreError> {
+    Ok(stored_position(store, node)?.map_or((0, None), |seen| (seen.incarnation, seen.vote)))
+}
+
 /// The reason why this node may not take part, if peers found in an earlier incarnation that it
 /// had lost data.
 ///
@@ -165,6 +173,9 @@ impl Core {
             return Ok(known.forgot());
         }
         self.peers_with_lost_data.lock().remove(&from);
+        if known.is_none_or(|known| known.incarnation < now.incarnation) {
+            self.availability.record(from, None);
+        }
         self.store_highest(from, known, now, report.starts)
             .map_err(said)?;
         Ok(AmnesiaAnswer::Fine(self.report(false, from).seen))

@@ -41,7 +41,7 @@ use crate::store::keys::GroupId;
 use crate::store::{Store, StoredRows, Threads};
 use crate::transport::wire::Kind;
 use crate::transport::{Serving, Transport};
-use crate::{admission, amnesia, membership, propose, wipe};
+use crate::{admission, amnesia, availability, membership, propose, wipe};
 
 /// The priority class of a daemon's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +71,7 @@ pub trait PeerHandler: Send + Sync + 'static {
 /// the last clone is dropped.
 #[derive(Clone)]
 pub struct Cluster {
-    core: Arc<Core>,
+    pub(crate) core: Arc<Core>,
     owner: Arc<Owner>,
 }
 
@@ -112,6 +112,7 @@ impl Cluster {
     fn open_boxed(config: ClusterConfig, machine: Box<dyn Machine>) -> Result<Self, OpenError> {
         let identity = Arc::new(Identity::load(&config.data_dir)?);
         let lock = lock(&config.data_dir)?;
+        crate::store::fault::check_marker(&config.data_dir)?;
         // One entry runs through a dozen short tasks, one after the other. With a second thread,
         // most of them would wake it, and it would find nothing to do.
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -317,7 +318,7 @@ impl Cluster {
 
     /// The reason why this node is fenced off, if it is.
     pub fn fenced_off(&self) -> Option<FencedOff> {
-        self.core.fenced_off.lock().clone()
+        self.core.fence()
     }
 
     /// The program of this node.
@@ -603,6 +604,10 @@ async fn start(
     }
     let store = Store::open_with(&store_dir, config.store_files_max).map_err(unopened)?;
     threads.get_or_init(|| store.threads().clone());
+    store
+        .fault()
+        .data_dir
+        .get_or_init(|| config.data_dir.clone());
     // Compare before a new incarnation is counted: otherwise an old store would catch up by being
     // started often enough.
     let seen = store.incarnations()?;
@@ -652,6 +657,8 @@ async fn start(
         Some(level) => OpenError::FencedOff(FencedOff::TooOld(*level)),
         None => OpenError::Agreement(error.to_string()),
     })?;
+    // From here on this node acknowledges entries that the copy of an unfinished repair lacks.
+    crate::repair::discard(&config.data_dir)?;
     let (events, _) = broadcast::channel(limits::EVENTS_QUEUED_MAX);
     let core = Arc::new(Core {
         node: identity.node,
@@ -677,6 +684,9 @@ async fn start(
         commits: CommitTimes::default(),
         forced_elections: AtomicU64::new(0),
         fenced_off: Mutex::new(None),
+        availability: availability::Availability::new(&store),
+        repairs: Default::default(),
+        scrubbed_ms: Mutex::default(),
         stalled: AtomicBool::new(false),
         process: rand::random(),
         amnesia_checked: AtomicBool::new(false),
@@ -755,6 +765,7 @@ fn run(core: &Arc<Core>, listener: std::net::TcpListener) {
     spawn("cluster-clock", core, crate::clock::steer);
     spawn("lease-check", core, core::check_leases_and_clocks);
     spawn("store-faults", core, core::watch_store_faults);
+    spawn("availability", core, availability::report_regularly);
     spawn("log-compaction", core, crate::raft::size::bound);
     spawn("disk-stalls", core, core::watch_disk_stalls);
     spawn("learner-promotion", core, membership::promote);

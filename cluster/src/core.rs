@@ -14,6 +14,7 @@ use strowger_port::{IncarnationNumber, NodeNumber};
 use tokio::sync::broadcast;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+use crate::availability::Availability;
 use crate::beat;
 use crate::cluster::PeerHandler;
 use crate::commits::CommitTimes;
@@ -65,6 +66,10 @@ pub struct Core {
     pub commits: CommitTimes,
     pub forced_elections: AtomicU64,
     pub fenced_off: Mutex<Option<FencedOff>>,
+    pub(crate) availability: Availability,
+    pub(crate) repairs: crate::repair::source::Sessions,
+    /// When the last scrub completed, in ms since 1970 UTC.
+    pub scrubbed_ms: Mutex<Option<u64>>,
     /// The disk has not answered for a long time, so this node's knowledge is out of date.
     pub stalled: AtomicBool,
     /// Distinguishes this process from any other with the same incarnation number.
@@ -138,7 +143,7 @@ impl Core {
 
     /// True while this node holds the leader's lease.
     pub fn lease_valid(&self) -> bool {
-        self.fenced_off.lock().is_none()
+        !self.store.fault().fenced.is_cancelled()
             && !self.stalled.load(Ordering::Relaxed)
             && (self.leases.valid(BootTime::now()) || self.leads_alone())
     }
@@ -182,7 +187,13 @@ impl Core {
         }
     }
 
-    /// Stops voting and serving. Only a new start of the node ends this.
+    /// Why this node is fenced. A store fault counts at once, before Raft has been stopped.
+    pub fn fence(&self) -> Option<FencedOff> {
+        let why = self.fenced_off.lock().clone();
+        why.or_else(|| self.store.fault().raised())
+    }
+
+    /// Stops voting and serving until a restart or, after corruption or divergence, a repair.
     pub fn fence_off(self: &Arc<Self>, why: FencedOff) {
         {
             let mut fenced = self.fenced_off.lock();
@@ -190,6 +201,10 @@ impl Core {
                 return;
             }
             *fenced = Some(why.clone());
+        }
+        self.store.fault().fenced.cancel();
+        if matches!(why, FencedOff::StateDiffers { .. }) {
+            self.store.fault().persist(&why);
         }
         tracing::error!(%why, "node is self-fencing");
         let _ = self.events.send(ClusterEvent::FencedOff(why));
@@ -289,6 +304,9 @@ impl Core {
         let mut applied = self.outputs.applied.subscribe();
         let reached = tokio::time::timeout(patience, applied.wait_for(|applied| *applied >= end));
         let reached = matches!(reached.await, Ok(Ok(_)));
+        if !reached {
+            self.availability.set_target(end);
+        }
         *gap = (!reached).then(|| Gap {
             leader: granted.leader,
             end,

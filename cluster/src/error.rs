@@ -47,6 +47,12 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    /// True when stored bytes failed a checksum, ours or the engine's.
+    pub fn is_corruption(&self) -> bool {
+        matches!(self, Self::Corrupt { .. })
+            || matches!(self, Self::Engine(error) if error.kind() == rocksdb::ErrorKind::Corruption)
+    }
+
     /// True when the system refused a file operation. The stored data may still be sound.
     pub fn is_of_disk(&self) -> bool {
         match self {
@@ -109,10 +115,7 @@ pub enum OpenError {
     Store(#[from] StoreError),
     /// A snapshot was being installed when the node stopped and its file is gone or
     /// damaged, so the rows are incomplete.
-    #[error(
-        "SW0422: cannot resume an interrupted snapshot installation ({why}); remove this node \
-         from the cluster, delete its data and rejoin"
-    )]
+    #[error("SW0422: cannot resume an interrupted snapshot installation ({why})")]
     Unrepairable {
         /// The fault in the snapshot file.
         why: String,
@@ -142,6 +145,9 @@ pub enum OpenError {
     /// take part.
     #[error("{0}")]
     FencedOff(FencedOff),
+    /// An earlier run was fenced for corruption or divergence, with this message.
+    #[error("{0}")]
+    StillFenced(String),
     /// Agreement could not start.
     #[error("SW0425: cannot start Raft: {0}")]
     Agreement(String),

@@ -25,6 +25,7 @@ use crate::raft::machine::{Applied, Installing};
 use crate::raft::network::SnapshotHeader;
 use crate::raft::snapshot::Chunk;
 use crate::raft::{Entry, LogId, OwnCommand, OwnReply, Payload, Types, Vote};
+use crate::repair::source::{RepairPeer, RepairRequest, RepairSnapshot};
 use crate::store::{decode, encode};
 use crate::transport::handshake::BuildAnnouncement;
 use crate::transport::wire::Kind;
@@ -87,6 +88,10 @@ fn messages_between_nodes_keep_their_encodings() {
         .and::<Vote>("Vote")
         .and::<SinceOtherLeader>("SinceOtherLeader")
         .and::<SilenceQuestion>("SilenceQuestion")
+        .and::<crate::Unavailable>("Unavailable")
+        .and::<RepairRequest>("RepairRequest")
+        .and::<RepairPeer>("RepairPeer")
+        .and::<RepairSnapshot>("RepairSnapshot")
         .and::<BootstrapRequest>("BootstrapRequest")
         .and::<BootstrapReply>("BootstrapReply")
         .and::<Token>("Token")
@@ -113,6 +118,8 @@ fn kinds_of_requests_keep_their_numbers() {
         "Amnesia",
         "OtherLeader",
         "Silence",
+        "Availability",
+        "Repair",
     ];
     for (number, name) in (1..).zip(kept) {
         let kind = Kind::from_byte(number).map(|kind| format!("{kind:?}"));

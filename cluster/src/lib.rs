@@ -21,12 +21,15 @@
 //! | `admission`, `membership` | which nodes may enter, which nodes vote |
 //! | `compatibility` | which builds may share a cluster |
 //! | `amnesia` | keeps out nodes that have lost data they had acknowledged |
+//! | `availability` | whether a node is fenced or catching up |
+//! | [`scrub`], [`repair`] | find corruption, and replace a damaged store with the leader's |
 //! | [`copy`] | copies all rows at one entry while the node runs |
 //! | `wipe` | makes deleted data leave the disk |
 //! | [`offline`] | examines, founds and recovers the data of a stopped node |
 
 mod admission;
 mod amnesia;
+mod availability;
 pub mod beat;
 mod changes;
 mod clock;
@@ -49,11 +52,14 @@ mod membership;
 pub mod offline;
 mod propose;
 mod raft;
+pub mod repair;
+pub mod scrub;
 mod server;
 mod store;
 mod transport;
 mod wipe;
 
+pub use availability::Unavailable;
 pub use cluster::{Cluster, Lane, PeerHandler};
 pub use compatibility::Build;
 pub use config::{ClusterConfig, Timing};

@@ -132,6 +132,29 @@ pub const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
 /// A snapshot transfer that makes no progress for this long is given up and started anew.
 pub const SNAPSHOT_IDLE_MAX: Duration = Duration::from_secs(10);
 
+/// How long after its start a node waits for a leader before it answers from its own data: an amnesia check with one
+/// peer down, and an election.
+pub const STARTUP_WAIT: Duration = Duration::from_secs(3);
+
+/// How often an unavailable node reports to its peers.
+pub const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Without news for this long, a node no longer counts as catching up.
+pub const PROGRESS_TTL: Duration = Duration::from_secs(5);
+
+/// How long a fenced node delays its refusal of log entries, which the leader would otherwise resend at once.
+pub const REFUSAL_DELAY: Duration = Duration::from_millis(200);
+
+/// How long the leader keeps the snapshot of an interrupted repair. Erased data stays on its disk meanwhile.
+pub const REPAIR_IDLE_MAX: Duration = Duration::from_secs(600);
+
+/// How long a repair waits for the data directory, for a leader or for one chunk. Longer than [`GONE_MAX`], after which
+/// peers dial a stopped node again.
+pub const REPAIR_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Bytes that one step of the scrub reads: a few milliseconds of work.
+pub const SCRUB_STEP_BYTES: usize = 256 << 10;
+
 /// Voters of a cluster. Further nodes remain learners.
 pub const VOTERS_MAX: usize = 5;
 

@@ -93,6 +93,9 @@ impl Core {
         if self.is_removed_node(from) {
             return Ok(HelloAnswer::Removed);
         }
+        if self.fence().is_some() {
+            return Ok(HelloAnswer::NoLeader);
+        }
         self.transport.set_address(from, &hello.address);
         match self.leader() {
             Some(leader) if leader != self.node => {
@@ -272,8 +275,9 @@ impl Core {
     /// True when `node` was removed from the cluster.
     pub fn is_removed_node(&self, node: NodeNumber) -> bool {
         crate::admission::is_removed(&self.store, self.group, node).unwrap_or_else(|error| {
+            // This fences the node. A peer that was told it had been removed would shut down.
             self.store.fault().raise(&error);
-            true
+            false
         })
     }
 }

@@ -179,6 +179,11 @@ impl Core {
         let request = proposal.request;
         let begun = Instant::now();
         let mut perhaps = false;
+        // The command may be based on incomplete rows.
+        if self.availability.read_guard().is_cancelled() {
+            tokio::time::sleep_until(until).await;
+            return (Outcome::NoQuorum, 0);
+        }
         loop {
             match self.attempt(proposal.clone(), origin, until).await {
                 Answer::Applied(index, reply) => {

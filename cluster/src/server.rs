@@ -67,6 +67,10 @@ impl Core {
             kind,
             Kind::Vote | Kind::PreVote | Kind::Append | Kind::Transfer
         );
+        if takes_part && self.store.fault().fenced.is_cancelled() {
+            tokio::time::sleep(limits::REFUSAL_DELAY).await;
+            return Err("this node is fenced off".to_owned());
+        }
         if takes_part {
             self.takes_part(from)?;
         }
@@ -94,6 +98,11 @@ impl Core {
             Kind::Silence => reply::<_, Never>(Ok(self.reports(&read(&body)?))),
             Kind::Position => reply::<_, Never>(Ok(Position(self.log.last()))),
             Kind::Remove => reply(self.remove_here(read(&body)?).await),
+            Kind::Availability => {
+                self.availability.record(from, read(&body)?);
+                Ok(encode(&()))
+            }
+            Kind::Repair => self.serve_repair(from, read(&body)?).await,
             Kind::Call => self.hand_over(from, Lane::Control, body).await,
             Kind::CallBulk => self.hand_over(from, Lane::Bulk, body).await,
             Kind::Snapshot => Err("snapshots are streamed".to_owned()),
@@ -140,12 +149,14 @@ impl Core {
         let failed = |error: std::io::Error| format!("cannot store the snapshot: {error}");
         let mut staging = Staging::start(&self.data_dir).map_err(failed)?;
         let mut hasher = blake3::Hasher::new();
+        let mut progress = self.availability.begin_snapshot();
         loop {
             let chunk = frame().await?;
             if chunk.is_empty() {
                 break;
             }
             hasher.update(&chunk);
+            progress.received(chunk.len());
             tokio::task::block_in_place(|| staging.add(&chunk)).map_err(failed)?;
         }
         if frame().await? != hasher.finalize().as_bytes() {
@@ -158,6 +169,7 @@ impl Core {
             snapshot: SnapshotRows::Staged(file),
         };
         self.leases.met(from, BootTime::now());
+        progress.installing();
         reply(self.raft.install_full_snapshot(header.vote, snapshot).await)
     }
 
@@ -166,7 +178,15 @@ impl Core {
         // A guessed token must not cause an entry in the log. But a token made just now may not
         // be committed here yet, so wait a moment.
         let until = tokio::time::Instant::now() + limits::TOKEN_WAIT;
-        while !admission::is_token(&self.store, self.group, &secret_hash).unwrap_or(false) {
+        loop {
+            match admission::is_token(&self.store, self.group, &secret_hash) {
+                Ok(true) => break,
+                Ok(false) => {}
+                Err(error) => self.store.fault().raise(&error),
+            }
+            if self.unavailable().is_some() {
+                return BootstrapReply::NoQuorum;
+            }
             if tokio::time::Instant::now() >= until {
                 return BootstrapReply::Wrong;
             }

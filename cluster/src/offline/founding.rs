@@ -196,6 +196,7 @@ pub fn recover(
     // bars the node goes.
     batch.delete_cf(store.family(Family::Local), keys::FORGOT);
     store.write(batch, true)?;
+    crate::store::fault::remove_marker(data_dir)?;
     Ok(recovery)
 }
 

@@ -9,6 +9,7 @@
 //! once, and the node is fenced off.
 
 mod checked;
+pub mod fault;
 pub mod keys;
 mod overlay;
 mod rows;
@@ -27,9 +28,9 @@ use rocksdb::{
 };
 
 use crate::error::StoreError;
-use crate::event::FencedOff;
 use crate::limits;
 pub use checked::{Sealer, unseal};
+pub use fault::Fault;
 pub use overlay::Overlay;
 pub use rows::StoredRows;
 pub(crate) use strowger_port::encoding::encode;
@@ -86,53 +87,6 @@ pub struct Store {
     threads: Arc<Threads>,
     /// See [`strowger_port::RowsRead::secrets_version`].
     secrets_version: AtomicU64,
-}
-
-/// Stores the first fault and wakes the tasks that wait for one.
-#[derive(Clone)]
-pub struct Fault(Arc<tokio::sync::watch::Sender<Option<FencedOff>>>);
-
-impl Default for Fault {
-    fn default() -> Self {
-        Self(Arc::new(tokio::sync::watch::Sender::new(None)))
-    }
-}
-
-impl Fault {
-    /// Reports `error`; only the first one is kept.
-    pub fn raise(&self, error: &StoreError) {
-        self.0.send_if_modified(|slot| {
-            if slot.is_some() {
-                return false;
-            }
-            tracing::error!(%error, "store failed; node is self-fencing");
-            let why = error.to_string();
-            *slot = Some(if error.is_of_disk() {
-                FencedOff::Disk(why)
-            } else {
-                FencedOff::Store(why)
-            });
-            true
-        });
-    }
-
-    /// The fault, if any.
-    pub fn raised(&self) -> Option<FencedOff> {
-        self.0.borrow().clone()
-    }
-
-    /// The engine's error text, if there is a fault.
-    pub fn words(&self) -> Option<String> {
-        match self.raised()? {
-            FencedOff::Store(why) | FencedOff::Disk(why) => Some(why),
-            other => Some(other.to_string()),
-        }
-    }
-
-    /// Watches for a fault.
-    pub fn watch(&self) -> tokio::sync::watch::Receiver<Option<FencedOff>> {
-        self.0.subscribe()
-    }
 }
 
 impl Store {

@@ -4,14 +4,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use rocksdb::{Direction, IteratorMode, ReadOptions};
+use strowger_port::encoding::strict;
 use strowger_port::{Row, RowsRead, Table};
 
 use super::keys::{self, GroupId};
 use super::{Store, unseal};
 use crate::error::StoreError;
 
-/// Committed rows of one group. Reading a damaged value reports a fault and returns nothing; the
-/// node is then fenced off at once.
+/// Committed rows of one group. Reading a damaged value fences the node. The read then unwinds on a [`strict`]
+/// thread, and returns nothing on any other.
 #[derive(Clone)]
 pub struct StoredRows {
     store: Arc<Store>,
@@ -30,6 +31,11 @@ impl StoredRows {
 
     pub(crate) fn group(&self) -> GroupId {
         self.group
+    }
+
+    fn fail(&self, error: &StoreError) {
+        self.store.fault().raise(error);
+        strict::abort(&"the store has failed");
     }
 
     /// Reads rows with `prefix` one by one, starting after the key `after`.
@@ -75,7 +81,7 @@ impl RowsRead for StoredRows {
         self.store
             .read(keys::family_of(table), &full)
             .unwrap_or_else(|error| {
-                self.store.fault().raise(&error);
+                self.fail(&error);
                 None
             })
     }
@@ -86,7 +92,7 @@ impl RowsRead for StoredRows {
             match row {
                 Ok(row) => rows.push(row),
                 Err(error) => {
-                    self.store.fault().raise(&error);
+                    self.fail(&error);
                     return Vec::new();
                 }
             }

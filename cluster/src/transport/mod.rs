@@ -237,6 +237,12 @@ impl Transport {
         });
     }
 
+    /// Closes all connections, and gives the peers a moment to learn of it.
+    pub async fn close(&self) {
+        self.endpoint.close(wire::CLOSE_GONE, b"closing");
+        let _ = tokio::time::timeout(REDIAL_PAUSE, self.endpoint.wait_idle()).await;
+    }
+
     /// Sets the address at which `node` is dialled. An address that its machine has left is
     /// replaced by the new one.
     pub fn set_address(&self, node: NodeNumber, address: &str) {

@@ -43,10 +43,14 @@ pub enum Kind {
     OtherLeader = 15,
     /// Asks a voter whether a node is silent.
     Silence = 16,
+    /// Reports that the sender is fenced or catching up, or no longer is.
+    Availability = 17,
+    /// A request of `strowgerd repair`.
+    Repair = 18,
 }
 
 impl Kind {
-    const ALL: [Self; 16] = [
+    const ALL: [Self; 18] = [
         Self::Vote,
         Self::PreVote,
         Self::Append,
@@ -63,6 +67,8 @@ impl Kind {
         Self::Amnesia,
         Self::OtherLeader,
         Self::Silence,
+        Self::Availability,
+        Self::Repair,
     ];
 
     /// The kind with this number.
@@ -81,10 +87,14 @@ impl Kind {
             | Self::OtherLeader
             | Self::Silence => 20,
             Self::Append => 10,
-            Self::Propose | Self::Own | Self::Hello | Self::Call | Self::Remove | Self::Amnesia => {
-                0
-            }
-            Self::Snapshot | Self::CallBulk => -10,
+            Self::Propose
+            | Self::Own
+            | Self::Hello
+            | Self::Call
+            | Self::Remove
+            | Self::Amnesia
+            | Self::Availability => 0,
+            Self::Snapshot | Self::CallBulk | Self::Repair => -10,
         }
     }
 }

@@ -8,6 +8,7 @@ mod held;
 mod level;
 mod messages;
 mod recover;
+mod repair;
 mod rot;
 mod snapshot;
 mod wipe;

@@ -1,15 +1,18 @@
 //! A node with damaged data is fenced off instead of serving that data.
 
 use std::path::Path;
+use std::time::Duration;
 
 use rocksdb::{DB, IteratorMode, Options};
-use strowger_cluster::FencedOff;
+use strowger_cluster::scrub::Scrub;
+use strowger_cluster::{Cluster, FencedOff, OpenError, StoreError};
 use strowger_kit::cluster as common;
 use strowger_kit::cluster::{cluster_of, leader_of, wait, write};
-use strowger_port::Table;
+use strowger_port::encoding::strict;
+use strowger_port::{Outcome, Proposer, Table};
 
 /// Flips one bit in the value of the last key of `family` that contains `part`.
-fn flip(dir: &Path, family: &str, part: &[u8]) {
+pub fn flip(dir: &Path, family: &str, part: &[u8]) {
     let families = ["default", "raft", "state", "crm", "crm_idx", "local"];
     let db = DB::open_cf(&Options::default(), dir.join("store"), families).expect("open");
     let handle = db.cf_handle(family).expect("family");
@@ -43,12 +46,46 @@ fn damaged_row_fences_off_only_its_node() {
         None,
         "rot is not served"
     );
+    assert!(bad.read_guard().is_cancelled(), "before the read returns");
+    let proposal = bad.propose(b"nothing-found".to_vec(), Duration::from_millis(100));
+    assert_eq!(common::block(proposal), Outcome::NoQuorum);
+    let rows = bad.rows();
+    let job = std::thread::spawn(move || {
+        strict::enable();
+        rows.scan(Table::Cdr, b"", None, 10)
+    });
+    assert!(job.join().is_err(), "a job gets no empty page");
     wait("it fences itself off", || {
         matches!(bad.fenced_off(), Some(FencedOff::Store(_)))
     });
     assert!(!bad.lease_valid());
     let other = nodes[(rotten + 1) % 3].cluster();
     write(other, "goes-on");
+    wait("its peer knows the cause", || {
+        other.unavailable_nodes().get(&bad.node()) == bad.unavailable().as_ref()
+    });
+    nodes[rotten].close();
+    let reopened = nodes[rotten].try_open(|_| {}, common::Counter::default());
+    assert!(matches!(reopened, Err(OpenError::StillFenced(why)) if why.starts_with("SW0401")));
+}
+
+/// One whole pass.
+pub fn scrub(cluster: &Cluster) -> Result<(), StoreError> {
+    let mut scrub = Scrub::default();
+    while scrub.step(cluster, |_, _, _| true)? {}
+    Ok(())
+}
+
+#[test]
+fn scrub_does_not_fence_a_node_that_quorum_depends_on() {
+    let mut node = common::founder(|_| {});
+    write(node.cluster(), "victim=precious");
+    scrub(node.cluster()).expect("intact");
+    node.close();
+    flip(node.dir.path(), "crm", b"victim");
+    node.open(|_| {});
+    assert!(scrub(node.cluster()).is_err_and(|error| error.is_corruption()));
+    write(node.cluster(), "goes-on");
 }
 
 #[test]
@@ -58,7 +95,7 @@ fn a_flipped_bit_in_the_log_is_named_at_start() {
     node.close();
     flip(node.dir.path(), "raft", b"l");
     let config = common::config(node.dir.path(), node.address);
-    let opened = strowger_cluster::Cluster::open(config, common::Counter::default());
+    let opened = Cluster::open(config, common::Counter::default());
     let error = opened.err().expect("refused").to_string();
     assert!(error.contains("checksum mismatch for key"), "{error}");
 }

@@ -45,6 +45,8 @@ fn a_node_far_behind_gets_a_snapshot() {
     let (mut nodes, late) = with_one_far_behind();
     nodes[late].open(small_log);
     let other = (late + 1) % 3;
+    let guard = nodes[late].cluster().read_guard();
+    let is_before_snapshot = nodes[late].cluster().figures().snapshots_begun == 0;
     wait("it has the same rows", || {
         rows(nodes[late].cluster()) == rows(nodes[other].cluster())
     });
@@ -55,6 +57,14 @@ fn a_node_far_behind_gets_a_snapshot() {
     });
     let figures = nodes[late].cluster().figures();
     assert!(figures.snapshots_begun >= figures.snapshots_installed);
+    assert!(
+        guard.is_cancelled() || !is_before_snapshot,
+        "reads that overlap the installation are void"
+    );
+    wait("it is available again", || {
+        nodes[late].cluster().unavailable().is_none()
+            && !nodes[late].cluster().read_guard().is_cancelled()
+    });
     let secrets = |node: usize| nodes[node].cluster().rows().secrets_version();
     assert!(secrets(late) > Some(0), "a snapshot may have other secrets");
     assert_eq!(secrets(other), Some(0), "no entry has written one");

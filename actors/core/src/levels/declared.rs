@@ -256,7 +256,7 @@ variants! {
            OutageEnd Target SyntheticDay Fax Conversation WebCallback SecretSet DeadLetters Alarms
            AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
         3: ClockStep ConfirmDate;
-        3: RestoreHold;
+        3: NodeRepair RestoreHold;
     }
     crate::state::command::CopyNote as CopyNote { 1: Wanted Failed; }
     crate::state::command::CrmChange as CrmChange {

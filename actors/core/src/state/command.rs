@@ -436,6 +436,11 @@ pub enum Command {
     TrainingCall(TenantId, crate::ids::AgentId, String),
     /// The archive objects with these names were deleted.
     ArchivePurged(Vec<String>),
+    /// A stopped node replaces its store with a copy taken after this command, so it no longer counts as diverged.
+    NodeRepair {
+        /// The node.
+        node: NodeId,
+    },
 }
 
 /// A command with its author. It is refused if the author's token is not valid any more by the time

@@ -155,3 +155,19 @@ fn a_copy_that_differs_changes_nothing_for_the_others() {
         );
     }
 }
+
+#[test]
+fn repair_withdraws_the_verdict_on_a_diverged_node() {
+    let mut world = World::new();
+    world.propose(Command::Compare);
+    for (node, hash) in [(1, RIGHT), (2, WRONG), (3, RIGHT)] {
+        tell(&mut world, node, hash);
+    }
+    assert_eq!(marked(&world), [2]);
+    assert_eq!(
+        world.propose(Command::NodeRepair { node: NodeId(2) }),
+        Reply::Done
+    );
+    assert_eq!(tell(&mut world, 2, RIGHT), Reply::Done);
+    assert!(marked(&world).is_empty());
+}

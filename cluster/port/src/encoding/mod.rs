@@ -12,6 +12,7 @@
 pub mod bytes;
 pub mod names;
 pub mod optional_bytes;
+pub mod strict;
 mod texts;
 
 use std::cell::Cell;
@@ -117,9 +118,18 @@ pub fn encode_row<T: Serialize>(row: &T) -> Vec<u8> {
     encode(row)
 }
 
-/// Decodes a row's value; `None` when it is not one of ours.
+/// Decodes a row's value; `None` when it is not one of ours. A [`strict`] thread unwinds instead, so use [`decode`]
+/// for bytes that may be of another type.
 pub fn decode_row<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    decode(bytes).ok()
+    let row = decode(bytes).ok();
+    if row.is_none() {
+        // The decoder's error may quote personal data.
+        strict::abort(&format_args!(
+            "a row is not a valid {}",
+            std::any::type_name::<T>()
+        ));
+    }
+    row
 }
 
 /// How many bytes follow the record. Only this reader knows its position. It passes over the record

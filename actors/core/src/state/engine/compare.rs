@@ -2,8 +2,8 @@
 //!
 //! The leader asks from time to time; every node notes the hash its own copy had just before the
 //! entry that asked, and reports it in an entry of its own. The hash that most nodes report is
-//! right. A node that reported another one is marked for good: it fences itself off, and no later
-//! incarnation of it comes up until it has been removed and has joined anew.
+//! right. A node that reported another one is marked: it fences itself off, and no later
+//! incarnation of it comes up until it has been repaired or replaced.
 //!
 //! The reports come from the log, and every node judges them alike, so a node whose copy is wrong
 //! changes nothing for the others. Only the hash that a node notes of its own copy may differ, and
@@ -73,6 +73,18 @@ impl State {
         self.compare.last = self.meta.index;
         self.batch.compare = true;
         self.judge();
+        Reply::Done
+    }
+
+    /// Withdraws the verdict on a node's old copy, and the hash that led to it.
+    pub(crate) fn node_repair(&mut self, node: NodeId) -> Reply {
+        if self.diverged(node).is_some()
+            && let Some(row) = self.nodes.get_mut(&node)
+        {
+            row.diverged = None;
+            self.batch.wakes.push(Wake::Cluster);
+        }
+        self.batch.compare |= self.compare.told.remove(&node).is_some();
         Reply::Done
     }
 

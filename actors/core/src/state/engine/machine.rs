@@ -24,7 +24,7 @@ use crate::state::engine::deadline::Deadline;
 use crate::state::engine::isolation::isolate;
 use crate::state::engine::step::{CALL_TEARDOWN, ENTRY_FINISH, ENTRY_START, Failpoint, Step};
 use crate::state::engine::store::cut;
-use crate::state::{FEATURE_LEVEL, Of, State, decode_row, encode_row};
+use crate::state::{FEATURE_LEVEL, Of, State, encode_row};
 use crate::statistics::tally::Subject;
 use crate::time::TimeMs;
 
@@ -713,6 +713,7 @@ impl State {
                 .map_or_else(Reply::Refused, Reply::Conversation),
             Command::Released { legs } => self.released(&legs),
             Command::Compare => self.compare(),
+            Command::NodeRepair { node } => self.node_repair(node),
             Command::HashTold {
                 node,
                 incarnation,
@@ -1003,7 +1004,7 @@ pub fn encode_step(step: ClockStep) -> Vec<u8> {
 
 /// Decodes a command; `None` when this version does not know it.
 pub fn decode_command(bytes: &[u8]) -> Option<Command> {
-    decode_row(bytes)
+    crate::encoding::decode(bytes).ok()
 }
 
 /// The names of commands with which a node reports what happened at its own phones and calls, and what it has
@@ -1047,7 +1048,7 @@ fn encode_reply(reply: &Reply) -> Vec<u8> {
 
 /// Decodes a reply.
 pub fn decode_reply(bytes: &[u8]) -> Option<Reply> {
-    decode_row(bytes)
+    crate::encoding::decode(bytes).ok()
 }
 
 /// The id or version of the thing that a command has made.

@@ -157,7 +157,7 @@ pub(crate) struct Batch {
 /// program that examines stored data has to ask.
 pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
     fn reads<T: DeserializeOwned>(value: &[u8]) -> bool {
-        decode_row::<T>(value).is_some()
+        crate::encoding::decode::<T>(value).is_ok()
     }
     match table {
         Table::Meta if key == META_KEY => reads::<MetaRow>(value),
@@ -518,5 +518,5 @@ pub(crate) fn for_each<T: DeserializeOwned>(
 pub(crate) fn timer_of(key: &[u8]) -> Option<(TimeMs, Deadline)> {
     let (due, deadline) = key.split_at_checked(8)?;
     let due = TimeMs(u64::from_be_bytes(due.try_into().ok()?));
-    decode_row(deadline).map(|deadline| (due, deadline))
+    Some((due, crate::encoding::decode(deadline).ok()?))
 }

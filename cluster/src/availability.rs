@@ -1,0 +1,277 @@
+//! Whether a node may answer from its data, and if not, why. Lack of quorum is no such reason.
+//!
+//! An unavailable node cannot commit, so it reports directly to its peers, which keep the report in memory.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use strowger_port::NodeNumber;
+use tokio_util::sync::CancellationToken;
+
+use crate::core::Core;
+use crate::store::Store;
+use crate::transport::Transport;
+use crate::transport::wire::Kind;
+use crate::{Cluster, beat, limits};
+
+/// Why a node must not answer from its data.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Unavailable {
+    /// It has stopped voting and serving.
+    Fenced {
+        /// The error code.
+        code: String,
+        /// The cause, without keys or paths.
+        cause: String,
+    },
+    /// It has joined, and received nothing yet.
+    Empty,
+    /// It is applying the entries that it missed.
+    Replaying {
+        /// Its applied index.
+        applied: u64,
+        /// The index that it has to reach.
+        target: u64,
+    },
+    /// It is receiving a snapshot.
+    Receiving {
+        /// Received so far.
+        bytes: u64,
+    },
+    /// It is installing that snapshot.
+    Installing,
+    /// `strowgerd repair` is copying the leader's rows.
+    Repairing {
+        /// Copied so far.
+        rows: u64,
+        /// The leader's estimate of all rows.
+        total: u64,
+    },
+}
+
+impl Unavailable {
+    /// From a message `SWnnnn: cause: details`. The details may quote a key, and so personal data.
+    pub fn fenced(message: &dyn fmt::Display) -> Self {
+        let message = message.to_string();
+        let mut parts = message.split(": ").map(str::to_owned);
+        Self::Fenced {
+            code: parts.next().unwrap_or_default(),
+            cause: parts.next().unwrap_or_default(),
+        }
+    }
+
+    /// True unless it is fenced.
+    pub fn is_catching_up(&self) -> bool {
+        !matches!(self, Self::Fenced { .. })
+    }
+}
+
+/// Completes "the node is".
+impl fmt::Display for Unavailable {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Fenced { code, cause } => write!(out, "fenced off: {cause} ({code})"),
+            Self::Empty => write!(out, "catching up: waiting for data from the leader"),
+            Self::Replaying { applied, target } => {
+                write!(out, "catching up: log entry {applied} of {target}")
+            }
+            Self::Receiving { bytes } => write!(
+                out,
+                "catching up: {} MB of a snapshot received",
+                bytes / 1_000_000
+            ),
+            Self::Installing => write!(out, "catching up: installing a snapshot"),
+            Self::Repairing { rows, total } => {
+                write!(
+                    out,
+                    "being repaired: {rows} of about {} rows copied",
+                    total.max(rows)
+                )
+            }
+        }
+    }
+}
+
+/// The availability of this node, and the reports of its peers.
+pub(crate) struct Availability {
+    fenced: CancellationToken,
+    /// A child of `fenced`, replaced after each snapshot installation.
+    rows: Mutex<CancellationToken>,
+    /// Cancelled once this node knows whether it is behind, or has waited long enough for a leader.
+    started: CancellationToken,
+    snapshot: Mutex<Option<Unavailable>>,
+    /// The index to reach, and when a leader with quorum last confirmed it.
+    target: Mutex<Option<(u64, Instant)>>,
+    reports: Mutex<BTreeMap<NodeNumber, (Unavailable, Instant)>>,
+}
+
+impl Availability {
+    pub(crate) fn new(store: &Store) -> Self {
+        let fenced = store.fault().fenced.clone();
+        Self {
+            rows: Mutex::new(fenced.child_token()),
+            fenced,
+            started: CancellationToken::new(),
+            snapshot: Mutex::default(),
+            target: Mutex::default(),
+            reports: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn read_guard(&self) -> CancellationToken {
+        self.rows.lock().clone()
+    }
+
+    pub(crate) fn set_target(&self, index: u64) {
+        *self.target.lock() = Some((index, Instant::now()));
+    }
+
+    pub(crate) fn begin_snapshot(&self) -> SnapshotProgress<'_> {
+        let mut progress = SnapshotProgress {
+            availability: self,
+            bytes: 0,
+        };
+        progress.received(0);
+        progress
+    }
+
+    pub(crate) fn record(&self, node: NodeNumber, report: Option<Unavailable>) {
+        let mut reports = self.reports.lock();
+        match report {
+            Some(report) => reports.insert(node, (report, Instant::now())),
+            None => reports.remove(&node),
+        };
+    }
+}
+
+/// Keeps the node unavailable until it is dropped.
+pub(crate) struct SnapshotProgress<'a> {
+    availability: &'a Availability,
+    bytes: u64,
+}
+
+impl SnapshotProgress<'_> {
+    pub(crate) fn received(&mut self, bytes: usize) {
+        self.bytes += bytes as u64;
+        *self.availability.snapshot.lock() = Some(Unavailable::Receiving { bytes: self.bytes });
+    }
+
+    /// Call it before any row is replaced.
+    pub(crate) fn installing(&self) {
+        *self.availability.snapshot.lock() = Some(Unavailable::Installing);
+        self.availability.read_guard().cancel();
+    }
+}
+
+impl Drop for SnapshotProgress<'_> {
+    fn drop(&mut self) {
+        let mut rows = self.availability.rows.lock();
+        if rows.is_cancelled() {
+            *rows = self.availability.fenced.child_token();
+        }
+        *self.availability.snapshot.lock() = None;
+    }
+}
+
+impl Core {
+    pub(crate) fn unavailable(&self) -> Option<Unavailable> {
+        if let Some(why) = self.fence() {
+            return Some(Unavailable::fenced(&why));
+        }
+        if let Some(progress) = self.availability.snapshot.lock().clone() {
+            return Some(progress);
+        }
+        let applied = *self.outputs.applied.borrow();
+        match *self.availability.target.lock() {
+            Some((target, at)) if applied < target && at.elapsed() < limits::PROGRESS_TTL => {
+                Some(Unavailable::Replaying { applied, target })
+            }
+            _ => (applied == 0 && !self.identity.founder).then_some(Unavailable::Empty),
+        }
+    }
+}
+
+impl Cluster {
+    /// Why this node must not answer from its data.
+    pub fn unavailable(&self) -> Option<Unavailable> {
+        self.core.unavailable()
+    }
+
+    /// After a start, waits until [`Cluster::unavailable`] can tell whether this node is behind.
+    pub async fn started(&self) {
+        self.core.availability.started.cancelled().await;
+    }
+
+    /// Take it before reading rows. Once it is cancelled they may have been incomplete, because the node was fenced or
+    /// installed a snapshot.
+    pub fn read_guard(&self) -> CancellationToken {
+        self.core.availability.read_guard()
+    }
+
+    /// The members that are known to be unavailable, including this node.
+    pub fn unavailable_nodes(&self) -> BTreeMap<NodeNumber, Unavailable> {
+        let reports = self.core.availability.reports.lock().clone();
+        let current = reports.into_iter().filter_map(|(node, (report, at))| {
+            self.members().iter().find(|member| member.node == node)?;
+            if !report.is_catching_up() || at.elapsed() < limits::PROGRESS_TTL {
+                return Some((node, report));
+            }
+            let cause = "SW0464: not restarted after a repair, or the repair was interrupted";
+            matches!(report, Unavailable::Repairing { .. })
+                .then(|| (node, Unavailable::fenced(&cause)))
+        });
+        current
+            .chain(self.unavailable().map(|own| (self.node(), own)))
+            .collect()
+    }
+}
+
+/// Reports to the peers while this node is unavailable, and once more when that ends.
+pub(crate) async fn report_regularly(core: Arc<Core>) {
+    let until = Instant::now() + limits::STARTUP_WAIT;
+    while !core.lease_valid() && core.unavailable().is_none() && Instant::now() < until {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    core.availability.started.cancel();
+    let (mut every, mut events) = (
+        beat::every(limits::PROGRESS_INTERVAL),
+        core.events.subscribe(),
+    );
+    let mut was_unavailable = false;
+    loop {
+        tokio::select! {
+            () = core.stop.cancelled() => return,
+            _ = every.tick() => {}
+            _ = events.recv() => {}
+        }
+        // Every new node is empty for a moment, which deserves no alarm.
+        let state = core
+            .unavailable()
+            .filter(|state| *state != Unavailable::Empty);
+        if state.is_some() || was_unavailable {
+            let mut peers: Vec<_> = core.members().iter().map(|member| member.node).collect();
+            if peers.is_empty() {
+                peers.extend(core.identity.seeds.iter().map(|(node, _)| *node));
+            }
+            peers.retain(|node| *node != core.node);
+            report(&core.transport, peers, state.clone()).await;
+        }
+        was_unavailable = state.is_some();
+    }
+}
+
+/// Best effort: older versions drop the request.
+pub(crate) async fn report(
+    transport: &Arc<Transport>,
+    peers: Vec<NodeNumber>,
+    state: Option<Unavailable>,
+) {
+    let send =
+        |node| transport.ask::<_, ()>(node, Kind::Availability, &state, limits::PROGRESS_INTERVAL);
+    join_all(peers.into_iter().map(send)).await;
+}

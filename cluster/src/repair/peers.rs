@@ -1,0 +1,151 @@
+//! The connections of a stopped node to its peers. It neither votes nor accepts entries over them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use quinn::RecvStream;
+use serde::de::DeserializeOwned;
+use strowger_port::NodeNumber;
+use tokio_util::sync::CancellationToken;
+
+use super::source::{RepairPeer, RepairRequest};
+use crate::identity::{BootstrapReply, Identity};
+use crate::store::encode;
+use crate::transport::handshake::BuildAnnouncement;
+use crate::transport::wire::Kind;
+use crate::transport::{Serve, Serving, Transport};
+use crate::{Build, CallError, ClusterConfig, OpenError, Unavailable, availability, limits};
+
+/// The responses to one round of probes.
+pub type Probes = BTreeMap<NodeNumber, Result<RepairPeer, CallError>>;
+
+pub struct Peers {
+    pub transport: Arc<Transport>,
+    pub node: NodeNumber,
+    /// Cancelled when a peer says that this node was removed.
+    pub removed: CancellationToken,
+    build: Build,
+    known: Mutex<BTreeSet<NodeNumber>>,
+}
+
+impl Peers {
+    /// Binds the cluster port. A node that has lost the list of members learns of them when they dial it.
+    pub fn bind(
+        config: &ClusterConfig,
+        members: &[(NodeNumber, String)],
+    ) -> Result<Arc<Self>, OpenError> {
+        let identity = Arc::new(Identity::load(&config.data_dir)?);
+        let peers = Arc::new(Self {
+            transport: Transport::bind(
+                identity.clone(),
+                config.listen,
+                config.moved.clone(),
+                CancellationToken::new(),
+            )?,
+            node: identity.node,
+            removed: CancellationToken::new(),
+            build: config.build.clone(),
+            known: Mutex::default(),
+        });
+        peers.add(if members.is_empty() {
+            &identity.seeds
+        } else {
+            members
+        });
+        peers.transport.start(peers.clone());
+        Ok(peers)
+    }
+
+    fn add(&self, members: &[(NodeNumber, String)]) {
+        for (node, address) in members.iter().filter(|(node, _)| *node != self.node) {
+            self.transport.set_address(*node, address);
+            self.known.lock().insert(*node);
+        }
+    }
+
+    fn known(&self) -> Vec<NodeNumber> {
+        self.known.lock().iter().copied().collect()
+    }
+
+    /// Probes all known peers, and adds those that they know.
+    pub async fn probe(&self) -> Probes {
+        let probes = self.known().into_iter().map(|node| async move {
+            let timeout = 2 * limits::DIAL_TIMEOUT;
+            (
+                node,
+                self.transport
+                    .ask(node, Kind::Repair, &RepairRequest::Probe, timeout)
+                    .await,
+            )
+        });
+        let probes: Probes = join_all(probes).await.into_iter().collect();
+        for peer in probes.values().flatten() {
+            self.add(&peer.members);
+        }
+        probes
+    }
+
+    pub async fn request<T: DeserializeOwned>(
+        &self,
+        node: NodeNumber,
+        request: &RepairRequest,
+    ) -> Result<T, CallError> {
+        self.transport
+            .ask(node, Kind::Repair, request, limits::REPAIR_TIMEOUT)
+            .await
+    }
+
+    pub async fn report(self: Arc<Self>, state: Unavailable) {
+        availability::report(&self.transport, self.known(), Some(state)).await;
+    }
+
+    fn refuse(&self, from: NodeNumber) -> Serving<'static, Result<Vec<u8>, String>> {
+        self.known.lock().insert(from);
+        Box::pin(async {
+            tokio::time::sleep(limits::REFUSAL_DELAY).await;
+            Err("its store needs repair".to_owned())
+        })
+    }
+}
+
+impl Serve for Peers {
+    fn serve(
+        self: Arc<Self>,
+        from: NodeNumber,
+        _: Kind,
+        _: Vec<u8>,
+    ) -> Serving<'static, Result<Vec<u8>, String>> {
+        self.refuse(from)
+    }
+
+    fn snapshot(
+        self: Arc<Self>,
+        from: NodeNumber,
+        _: RecvStream,
+    ) -> Serving<'static, Result<Vec<u8>, String>> {
+        self.refuse(from)
+    }
+
+    fn message(&self, _: NodeNumber, _: Vec<u8>) {}
+
+    fn bootstrap(self: Arc<Self>, _: Vec<u8>) -> Serving<'static, Vec<u8>> {
+        Box::pin(async { encode(&BootstrapReply::NoQuorum) })
+    }
+
+    fn announcement(&self) -> BuildAnnouncement {
+        BuildAnnouncement {
+            build: self.build.clone(),
+            has_lease: false,
+        }
+    }
+
+    fn removed(self: Arc<Self>) {
+        self.removed.cancel();
+    }
+
+    fn is_removed(&self, _: NodeNumber) -> bool {
+        false
+    }
+}

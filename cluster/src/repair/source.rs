@@ -1,0 +1,145 @@
+//! The side of a repair that runs on the healthy nodes.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use strowger_port::{IncarnationNumber, NodeNumber, Outcome};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
+
+use crate::core::Core;
+use crate::propose::Origin;
+use crate::raft::Vote;
+use crate::raft::machine::Applied;
+use crate::raft::snapshot::Pin;
+use crate::store::{Family, encode};
+use crate::{amnesia, limits};
+
+const EXPIRED: &str = "the snapshot has expired";
+
+/// A request of the node under repair.
+#[derive(Serialize, Deserialize)]
+pub enum RepairRequest {
+    /// Answered with [`RepairPeer`].
+    Probe,
+    /// Asks the leader to commit this command and then take a snapshot. Answered with [`RepairSnapshot`].
+    Begin(Vec<u8>),
+    /// Asks for the next chunk, or the previous one again. Answered with `Option<Chunk>`.
+    Fetch { session: u64, chunk: u64 },
+}
+
+/// What a peer knows.
+#[derive(Serialize, Deserialize)]
+pub struct RepairPeer {
+    /// It is the leader, with quorum.
+    pub leads: bool,
+    pub members: Vec<(NodeNumber, String)>,
+    /// Its own vote, and the last one that it saw of the requester.
+    pub votes: Vec<Vote>,
+    /// The last incarnation that it saw of the requester.
+    pub incarnation: IncarnationNumber,
+}
+
+/// A snapshot that the leader holds for a repair.
+#[derive(Serialize, Deserialize)]
+pub struct RepairSnapshot {
+    pub session: u64,
+    pub applied: Applied,
+    /// An estimate.
+    pub rows: u64,
+}
+
+type Fetch = (u64, oneshot::Sender<Vec<u8>>);
+
+/// The latest session of each node under repair.
+#[derive(Default)]
+pub struct Sessions(Mutex<BTreeMap<NodeNumber, (u64, mpsc::Sender<Fetch>)>>);
+
+impl Core {
+    pub(crate) async fn serve_repair(
+        &self,
+        from: NodeNumber,
+        request: RepairRequest,
+    ) -> Result<Vec<u8>, String> {
+        match request {
+            RepairRequest::Probe => {
+                let seen = amnesia::last_seen(&self.store, from);
+                let (incarnation, vote) = seen.map_err(|error| error.to_string())?;
+                Ok(encode(&RepairPeer {
+                    leads: self.leads_up_to_date() && self.lease_valid(),
+                    members: self.member_addresses(),
+                    votes: vote.into_iter().chain(self.log.positions().0).collect(),
+                    incarnation,
+                }))
+            }
+            RepairRequest::Begin(barrier) => Ok(encode(&self.begin_repair(from, barrier).await?)),
+            RepairRequest::Fetch { session, chunk } => {
+                let held = self.repairs.0.lock().get(&from).cloned();
+                let (_, fetches) = held
+                    .filter(|(id, _)| *id == session && self.fence().is_none())
+                    .ok_or(EXPIRED)?;
+                let (reply, response) = oneshot::channel();
+                fetches.send((chunk, reply)).await.map_err(|_| EXPIRED)?;
+                response.await.map_err(|_| EXPIRED.to_owned())
+            }
+        }
+    }
+
+    async fn begin_repair(
+        &self,
+        node: NodeNumber,
+        barrier: Vec<u8>,
+    ) -> Result<RepairSnapshot, String> {
+        // An urgent proposal is not forwarded, so it has been applied here when it returns.
+        let (outcome, _) = self
+            .propose(barrier, Origin::Urgent, limits::REPAIR_TIMEOUT / 2)
+            .await;
+        if !matches!(outcome, Outcome::Committed(_)) {
+            return Err("no quorum".to_owned());
+        }
+        let (meta, pin) = self
+            .applier
+            .view()
+            .await
+            .map_err(|error| error.to_string())?;
+        let (session, (fetches, inbox)) = (rand::random(), mpsc::channel(1));
+        self.repairs.0.lock().insert(node, (session, fetches));
+        tokio::spawn(send_chunks(pin, inbox));
+        tracing::info!(node, "sending a snapshot to repair a node");
+        let rows = Family::REPLICATED.map(|family| {
+            let family = self.store.family(family);
+            let estimate = self
+                .store
+                .db()
+                .property_int_value_cf(family, "rocksdb.estimate-num-keys");
+            estimate.ok().flatten().unwrap_or(0)
+        });
+        Ok(RepairSnapshot {
+            session,
+            applied: Applied {
+                log_id: meta.last_log_id,
+                membership: meta.last_membership,
+            },
+            rows: rows.iter().sum(),
+        })
+    }
+}
+
+/// Holds the snapshot until its end, an error, a request out of order or a long silence.
+async fn send_chunks(mut pin: Pin, mut inbox: mpsc::Receiver<Fetch>) {
+    let (mut next, mut last) = (0_u64, None);
+    while let Ok(Some((number, reply))) = timeout(limits::REPAIR_IDLE_MAX, inbox.recv()).await {
+        if number == next {
+            let Ok(chunk) = pin.next().await else { return };
+            (next, last) = (next + 1, chunk);
+        } else if next.checked_sub(1) != Some(number) {
+            return;
+        }
+        // A requester that has gone asks again.
+        let _ = reply.send(encode(&last));
+        if last.is_none() {
+            return;
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! The first fault of the store, and the marker file that keeps a damaged node fenced after a restart.
+//!
+//! Only corruption and divergence are persisted: a full disk or an I/O error may be gone at the next start. The marker
+//! is outside the store, which may be unwritable by then.
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::error::{OpenError, StoreError};
+use crate::event::FencedOff;
+
+const MARKER_FILE: &str = "fenced";
+
+/// Stores the first fault and wakes the tasks that wait for one.
+#[derive(Default)]
+pub struct Fault {
+    first: watch::Sender<Option<FencedOff>>,
+    /// Cancelled before a failed read returns, and by any other fence.
+    pub(crate) fenced: CancellationToken,
+    /// Where the marker goes. Unset for offline tools, which change nothing.
+    pub(crate) data_dir: OnceLock<PathBuf>,
+}
+
+impl Fault {
+    /// Reports `error`; only the first one is kept.
+    pub fn raise(&self, error: &StoreError) {
+        let why = if error.is_of_disk() {
+            FencedOff::Disk(error.to_string())
+        } else {
+            FencedOff::Store(error.to_string())
+        };
+        self.first.send_if_modified(|slot| {
+            if slot.is_some() {
+                return false;
+            }
+            tracing::error!(%error, "store failed; node is self-fencing");
+            *slot = Some(why.clone());
+            true
+        });
+        self.fenced.cancel();
+        if error.is_corruption() {
+            self.persist(&why);
+        }
+    }
+
+    /// Writes the marker, unless there is one.
+    pub(crate) fn persist(&self, why: &FencedOff) {
+        let Some(data_dir) = self.data_dir.get() else {
+            return;
+        };
+        let written = File::create_new(data_dir.join(MARKER_FILE)).and_then(|mut file| {
+            // On a full disk the file stays empty, which fences too.
+            File::open(data_dir)?.sync_all()?;
+            file.write_all(why.to_string().as_bytes())?;
+            file.sync_all()
+        });
+        if let Err(error) = written
+            && error.kind() != io::ErrorKind::AlreadyExists
+        {
+            tracing::error!(%error, "cannot persist the fence");
+        }
+    }
+
+    /// The fault, if any.
+    pub fn raised(&self) -> Option<FencedOff> {
+        self.first.borrow().clone()
+    }
+
+    /// The engine's error text, if there is a fault.
+    pub fn words(&self) -> Option<String> {
+        match self.raised()? {
+            FencedOff::Store(why) | FencedOff::Disk(why) => Some(why),
+            other => Some(other.to_string()),
+        }
+    }
+
+    /// Watches for a fault.
+    pub fn watch(&self) -> watch::Receiver<Option<FencedOff>> {
+        self.first.subscribe()
+    }
+}
+
+/// Fails if an earlier run left a marker.
+pub(crate) fn check_marker(data_dir: &Path) -> Result<(), OpenError> {
+    let path = data_dir.join(MARKER_FILE);
+    if !path.exists() {
+        return Ok(());
+    }
+    let cause = std::fs::read_to_string(path)
+        .ok()
+        .filter(|text| text.starts_with("SW"));
+    let unknown = || FencedOff::Store("see the log of the previous run".to_owned()).to_string();
+    Err(OpenError::StillFenced(cause.unwrap_or_else(unknown)))
+}
+
+/// Lifts the persisted fence.
+pub(crate) fn remove_marker(data_dir: &Path) -> Result<(), StoreError> {
+    let path = data_dir.join(MARKER_FILE);
+    match std::fs::remove_file(&path) {
+        Err(source) if source.kind() != io::ErrorKind::NotFound => {
+            Err(StoreError::File { path, source })
+        }
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_corruption_outlives_the_process() {
+        let full = StoreError::File {
+            path: "store".into(),
+            source: io::ErrorKind::StorageFull.into(),
+        };
+        let corrupt = StoreError::Corrupt {
+            family: "crm",
+            key: "00".to_owned(),
+        };
+        for (error, persists) in [(full, false), (StoreError::Closed, false), (corrupt, true)] {
+            let dir = tempfile::tempdir().expect("a directory");
+            let fault = Fault::default();
+            fault.data_dir.get_or_init(|| dir.path().to_owned());
+            fault.raise(&error);
+            assert!(fault.fenced.is_cancelled());
+            assert_eq!(check_marker(dir.path()).is_err(), persists, "{error}");
+        }
+    }
+}
