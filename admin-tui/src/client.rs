@@ -211,6 +211,7 @@ impl Client {
     /// Any [`Failure`] of a request; [`Failure::NoAnswer`] if the answer is not complete.
     pub fn download(&self, path: &str, file: &mut impl io::Write) -> Result<u64, Failure> {
         let mut tried = Vec::new();
+        let mut unavailable = None;
         for (_, endpoint) in self.in_turn() {
             let mut request = self.agent.get(&endpoint.url(path));
             if let Some(token) = &self.access.token {
@@ -226,7 +227,12 @@ impl Client {
             let status = answer.status().as_u16();
             if !(200..300).contains(&status) {
                 let text = answer.body_mut().read_to_string().unwrap_or_default();
-                return Err(refusal(&endpoint, status, &text));
+                let failure = refusal(&endpoint, status, &text);
+                if status != 503 {
+                    return Err(failure);
+                }
+                unavailable.get_or_insert(failure);
+                continue;
             }
             let copied = io::copy(&mut answer.body_mut().as_reader(), file);
             return copied.map_err(|error| Failure::NoAnswer {
@@ -234,9 +240,9 @@ impl Client {
                 why: format!("incomplete response: {error}"),
             });
         }
-        Err(Failure::NoNode {
+        Err(unavailable.unwrap_or(Failure::NoNode {
             tried: tried.join(", "),
-        })
+        }))
     }
 
     /// Posts a file as the raw request body.

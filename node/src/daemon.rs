@@ -16,7 +16,7 @@ use rustls::client::ResolvesClientCert;
 use strowger_actors::host::ActorHost;
 use strowger_actors::wake::WakeHub;
 use strowger_cluster::identity::Identity;
-use strowger_cluster::{Cluster, ClusterConfig, FencedOff, Liveness, Role, Timing};
+use strowger_cluster::{Cluster, ClusterConfig, FencedOff, Liveness, Role, Timing, repair};
 use strowger_core::call::quality::LiveQuality;
 use strowger_core::ids::{LegId, NodeId, RecordingId};
 use strowger_core::ports::Machine;
@@ -314,6 +314,13 @@ impl Node {
             };
             let _office = node.side.handle().enter();
             strowger_cti::start(&node.context, &config.listen, feed, &moves, handlers);
+            let (recordings, data) = (
+                Arc::clone(&node.telephony.shared().recordings),
+                config.data.clone(),
+            );
+            node.context.spawn_job("scrub", move |context| {
+                strowger_service::scrub::run(context, Arc::clone(&recordings), data.clone())
+            });
         }
         if started.is_err() {
             // The store must be closed before the process ends.
@@ -448,7 +455,7 @@ impl Node {
             Arc::clone(&blobs).repair(context.cluster.clone(), state.clone(), context.stop.clone())
         });
         context.spawn("heartbeat", liveness::run);
-        let side = SideRuntime::new("office")?;
+        let side = SideRuntime::strict("office")?;
         let api = begin_office(&context, config, side.handle()).await?;
         Ok(Self {
             cluster,
@@ -558,7 +565,8 @@ impl Node {
     /// Waits until this node is fenced off: it was removed from the cluster, its copy of the state
     /// is wrong, or its disk failed. In the first two cases it will never serve again; its operator
     /// should learn that, and the end of the process lets the others take over at once. After a
-    /// failure of the disk it may be started again.
+    /// failure of the disk it may be started again. A node with a corrupt store answers 503 until `strowgerd repair` asks
+    /// for its data directory.
     async fn removed(&self, config: &NodeConfig) -> FencedOff {
         let mut events = self.cluster.events();
         loop {
@@ -573,6 +581,7 @@ impl Node {
                     | FencedOff::Incompatible { .. }
                     | FencedOff::TooOld(_)),
                 ) => return why,
+                Some(why) if repair::staging_dir(&config.data).exists() => return why,
                 Some(_) => tokio::time::sleep(Duration::from_millis(100)).await,
             }
         }
@@ -623,42 +632,43 @@ async fn begin_office(
 /// Starts the background jobs on the current runtime.
 fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     let (address, data) = (config.listen.address, config.data.clone());
-    context.spawn("provisioning", move |context| {
+    context.spawn_job("provisioning", move |context| {
         provisioning::serve(context, address)
     });
-    context.spawn("transcription", strowger_transcription::run);
-    context.spawn("archiver", move |context| {
+    context.spawn_job("transcription", strowger_transcription::run);
+    context.spawn_job("archiver", move |context| {
         strowger_backup::archiver::run(context, data.clone())
     });
     let smtp = config.mail.clone();
-    context.spawn("fax-mail", move |context| {
+    context.spawn_job("fax-mail", move |context| {
         strowger_notifications::fax::run(context, smtp.clone())
     });
     let smtp = config.mail.clone();
-    context.spawn("voicemail-mail", move |context| {
+    context.spawn_job("voicemail-mail", move |context| {
         voicemail::run(context, smtp.clone())
     });
     let smtp = config.mail.clone();
+    // It has to report this node's own fence.
     context.spawn("alarm-mail", move |context| {
         strowger_notifications::alarms::run(context, smtp.clone())
     });
     let smtp = config.mail.clone();
-    context.spawn("reports", move |context| {
+    context.spawn_job("reports", move |context| {
         reports::run(context, smtp.clone())
     });
     let smtp = config.mail.clone();
-    context.spawn("targets", move |context| {
+    context.spawn_job("targets", move |context| {
         strowger_reporting::targets::run(context, smtp.clone())
     });
     strowger_channels::install(context);
-    context.spawn("crm-sync", sync::run);
-    context.spawn("segmentation", segmentation::run);
-    context.spawn("campaigns", strowger_outbound::run);
-    context.spawn("number-audit", strowger_outbound::number_audit::run);
-    context.spawn("erasure-search", strowger_gdpr::search::run);
-    context.spawn("erasure-wipe", strowger_gdpr::wipe::run);
-    context.spawn("webhooks", webhooks::run);
-    context.spawn("crm-writes", connector::write_back::run);
+    context.spawn_job("crm-sync", sync::run);
+    context.spawn_job("segmentation", segmentation::run);
+    context.spawn_job("campaigns", strowger_outbound::run);
+    context.spawn_job("number-audit", strowger_outbound::number_audit::run);
+    context.spawn_job("erasure-search", strowger_gdpr::search::run);
+    context.spawn_job("erasure-wipe", strowger_gdpr::wipe::run);
+    context.spawn_job("webhooks", webhooks::run);
+    context.spawn_job("crm-writes", connector::write_back::run);
 }
 
 /// The certificate for HTTPS, which is served everywhere but on loopback.
@@ -691,8 +701,8 @@ async fn close(cluster: Cluster) {
     let _ = tokio::time::timeout(CLOSING, closing).await;
 }
 
-/// Opens the cluster part and the store, on a thread that may block.
-async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, Fault> {
+/// The cluster settings of a node file, with this program's build.
+pub fn cluster_config(config: &NodeConfig) -> ClusterConfig {
     let mut settings = ClusterConfig::new(&config.data, bootstrap::cluster_address(config));
     settings.build.version = crate::VERSION.to_owned();
     settings.build.fingerprint = crate::FINGERPRINT.map(str::to_owned);
@@ -705,9 +715,18 @@ async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, Fau
     settings.store_files_max = i32::try_from(files).unwrap_or(i32::MAX);
     settings.is_own_affair = is_own_affair;
     settings.encode_step = encode_step;
+    settings
+}
+
+/// Opens the cluster part and the store, on a thread that may block.
+async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, Fault> {
+    let settings = cluster_config(config);
     let opening = tokio::task::spawn_blocking(move || Cluster::open(settings, machine));
     let opened = opening.await;
     let opened = opened.map_err(|error| Fault::of(code::START, &error, "check the log"))?;
+    if let Err(error) = &opened {
+        repair::report_failed_start(&cluster_config(config), error).await;
+    }
     opened.map_err(|error| {
         let next = "run `strowger explain` with this code";
         Fault::of(code::START, &error, next).at(config.file.display().to_string())

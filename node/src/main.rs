@@ -11,8 +11,8 @@ use strowger_platform::config::NodeConfig;
 use strowger_platform::fault::{Exit, Fault, code};
 use strowger_platform::{doctor, logging, systemd};
 use strowger_tools::demo::{self, DemoOptions};
-use strowger_tools::recover;
 use strowger_tools::setup::{self, MoveOptions, SetupOptions};
+use strowger_tools::{recover, repair};
 use tikv_jemallocator::Jemalloc;
 
 /// RocksDB uses it as well. Its memtables come and go by tens of megabytes, and glibc's
@@ -72,6 +72,12 @@ enum Verb {
     Restore(RestoreOptions),
     /// Convert a data directory or backup from the older postcard format
     Migrate(MigrateOptions),
+    /// Replace this node's damaged or diverged store with a copy from its peers
+    Repair {
+        /// Node file
+        #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
+        config: PathBuf,
+    },
     /// Recover from permanent quorum loss with one surviving node
     Recover {
         /// Node file of the surviving node, which must be stopped
@@ -108,6 +114,7 @@ fn main() -> ExitCode {
         Verb::Backup(options) => strowger_backup::backup(&options),
         Verb::Restore(options) => strowger_backup::restore(&options),
         Verb::Migrate(options) => migrate::migrate(&options),
+        Verb::Repair { config } => repair::run(&config, daemon::cluster_config),
         Verb::Recover { config, force } => recover::run(&config, force),
         Verb::Rehearse(options) => strowger_rehearsal::run(&options),
         Verb::Demo(options) => demo::run(&options),

@@ -2,6 +2,7 @@
 
 mod connectors;
 mod reach;
+mod scrub;
 mod sounds;
 
 use std::collections::BTreeMap;
@@ -100,6 +101,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         sounds::recordings_have_sound(&cluster)
             .needs_quorum(&overview.alarms)
             .needs_all(&nodes),
+        scrub::last_completed(&nodes, &overview.alarms, jiff::Timestamp::now(), &zone),
         backup_is_new(&cluster, &overview.alarms, &zone),
     ];
     if let Some(trunks) = visible::<Trunk>(session, "/v1/trunks")? {
@@ -224,7 +226,13 @@ fn nodes_answer(nodes: &[Node]) -> Check {
     let wrong: Vec<String> = nodes
         .iter()
         .filter(|node| !matches!(node.state.as_str(), "up" | "draining") || node.applied.is_none())
-        .map(|node| format!("{} is {}", node.id, node.state))
+        .map(|node| {
+            format!(
+                "{} is {}",
+                node.id,
+                node.detail.as_ref().unwrap_or(&node.state)
+            )
+        })
         .collect();
     let name = "nodes are up and answer";
     if wrong.is_empty() && nodes.len() == 2 {

@@ -45,9 +45,9 @@ shapes! {
     NODE: ["NODE" "id", "ADDRESS" "address", "STATE" "state", "ROLE" "role", "TERM" "term",
         "APPLIED" "applied", "LAG" "lag", "CALLS" "calls", "VERSION" "version",
         "CERTIFICATE EXPIRES" "certificate_ends_at", "WITNESS" "witness",
-        "SERVICE ADDRESSES" "service_addresses"],
+        "SERVICE ADDRESSES" "service_addresses", "DETAIL" "detail"],
         csv ["id" "address" "state" "role" "term" "applied" "lag" "calls" "version"
-            "certificate_ends_at" "state_hash" "service_addresses" "witness"],
+            "certificate_ends_at" "state_hash" "service_addresses" "witness" "detail" "scrubbed_at"],
         sort_aliases ["CERTIFICATE ENDS" "certificate_ends_at"];
     /// An alarm.
     ALARM: ["SEVERITY" "severity", "SINCE" "since_at", "COUNT" "count", "CODE" "code",

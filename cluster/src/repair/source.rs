@@ -67,7 +67,7 @@ impl Core {
                 let seen = amnesia::last_seen(&self.store, from);
                 let (incarnation, vote) = seen.map_err(|error| error.to_string())?;
                 Ok(encode(&RepairPeer {
-                    leads: self.leads_up_to_date() && self.lease_valid(),
+                    leads: self.leads_up_to_date() && self.lease_valid() && self.clock.is_synced(),
                     members: self.member_addresses(),
                     votes: vote.into_iter().chain(self.log.positions().0).collect(),
                     incarnation,

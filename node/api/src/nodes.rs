@@ -67,8 +67,14 @@ pub struct Node {
     pub id: String,
     /// Address of its API and cluster ports.
     pub address: String,
-    /// `up`, `suspect`, `down` or `draining`.
+    /// `up`, `suspect`, `down`, `draining` or `catching_up`.
     pub state: String,
+    /// Why it is fenced off, or how far it has caught up.
+    #[serde(default)]
+    pub detail: Option<String>,
+    /// When it last finished verifying its store and recordings; `null` if never, or if it is unreachable.
+    #[serde(default)]
+    pub scrubbed_at: Option<String>,
     /// `leader`, `voter` or `learner`.
     pub role: String,
     /// Raft term; `null` when the node is unreachable.

@@ -32,10 +32,11 @@ pub fn install(context: &Arc<NodeContext>) {
     let (context, runtime) = (Arc::downgrade(context), tokio::runtime::Handle::current());
     let driver: Driver = Arc::new(move |key| {
         let task = context.upgrade().map(|context| {
-            let work = context
-                .stop
-                .clone()
-                .run_until_cancelled_owned(follow_site(context, key));
+            let work = context.stop.clone().run_until_cancelled_owned(
+                context.run_job("connector", move |context| {
+                    follow_site(context, Of::<AccountId>::clone(&key))
+                }),
+            );
             AbortOnDropHandle::new(runtime.spawn(work))
         });
         Box::pin(async move {

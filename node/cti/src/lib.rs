@@ -85,7 +85,7 @@ pub fn start(
             protocol,
             is_tls,
         };
-        context.spawn(name, move |_| {
+        context.spawn_job(name, move |_| {
             listener::run(Arc::clone(&cti), port, own, moves.clone())
         });
     }

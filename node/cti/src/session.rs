@@ -9,6 +9,7 @@ use strowger_core::ids::Extension;
 use strowger_core::security::access::Author;
 use strowger_platform::fault::{Fault, code};
 use strowger_service::access_scope::{AccessScope, Thing};
+use strowger_service::availability::catch_read_error;
 use strowger_service::error::Refused;
 use strowger_service::login;
 use strowger_service::principal::{Bearer, unauthorized, within};
@@ -35,6 +36,7 @@ impl Cti {
         connection: &mut Connection,
         token: &str,
     ) -> Result<Session, Refused> {
+        self.context.check_available()?;
         let bearer = login::with_token(&self.context, token, connection.source)?;
         self.context.permit(&bearer, ("GET", "/v1/events"), &[])?;
         let slot = self.sessions.take(bearer.name.clone());
@@ -90,6 +92,7 @@ impl Session {
     }
 
     pub(crate) fn bearer(&self) -> Result<Bearer, Refused> {
+        self.cti.context.check_available()?;
         self.cti
             .context
             .bearer_of(self.author)
@@ -184,8 +187,8 @@ impl Session {
         let bearer = self.bearer()?;
         let deed = self.cti.context.permit(&bearer, route, named)?;
         let mask = bearer.mask.clone();
-        let result = within(bearer, deed, handler(Arc::clone(&self.cti.context), input)).await;
-        result.map_err(|mut refused| {
+        let handled = within(bearer, deed, handler(Arc::clone(&self.cti.context), input));
+        catch_read_error(handled).await?.map_err(|mut refused| {
             refused.0.what = mask.text(&refused.0.what).into_owned();
             refused
         })

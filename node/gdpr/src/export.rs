@@ -119,10 +119,14 @@ pub struct Subject {
 pub type Pieces = mpsc::Receiver<io::Result<Bytes>>;
 
 /// Begins to write the file of a person, and gives its pieces. `place` is given back at its end.
-pub fn begin(context: Arc<NodeContext>, subject: Subject, place: OwnedSemaphorePermit) -> Pieces {
+pub fn begin(
+    context: Arc<NodeContext>,
+    subject: Subject,
+    place: OwnedSemaphorePermit,
+) -> (Pieces, tokio::task::JoinHandle<()>) {
     let (give, pieces) = mpsc::channel(4);
     let handle = Handle::current();
-    tokio::task::spawn_blocking(move || {
+    let producer = tokio::task::spawn_blocking(move || {
         let pipe = Pipe {
             give,
             handle: handle.clone(),
@@ -135,7 +139,7 @@ pub fn begin(context: Arc<NodeContext>, subject: Subject, place: OwnedSemaphoreP
         }
         drop(place);
     });
-    pieces
+    (pieces, producer)
 }
 
 /// Gives bytes to a reader who may be slow.

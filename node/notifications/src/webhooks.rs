@@ -59,11 +59,14 @@ pub async fn run(context: Arc<NodeContext>) {
             }
             let (node, own) = (Arc::clone(&context), hook.clone());
             let start = move || {
-                Sender {
-                    context: Arc::clone(&node),
-                    hook: own.clone(),
-                }
-                .run()
+                let hook = own.clone();
+                Arc::clone(&node).run_job("webhooks", move |context| {
+                    Sender {
+                        context,
+                        hook: hook.clone(),
+                    }
+                    .run()
+                })
             };
             let sender = strowger_supervisor::run(format!("webhook:{}", hook.name), start);
             let turn = AbortOnDropHandle::new(tokio::spawn(sender));

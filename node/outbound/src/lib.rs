@@ -78,8 +78,8 @@ async fn follow(context: &NodeContext, site: &Arc<Site>) {
         return;
     }
     let (rows, tenant) = (context.cluster.rows(), site.tenant.clone());
-    let reading = tokio::task::spawn_blocking(move || last_import(&*rows, &tenant));
-    let imported_at = reading.await.unwrap_or_default();
+    let reading = strowger_supervisor::blocking(move || last_import(&*rows, &tenant));
+    let imported_at = reading.await;
     let now = context.now();
     let wanted = {
         let state = context.state.read();

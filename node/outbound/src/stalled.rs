@@ -129,11 +129,11 @@ async fn idle_now(context: &NodeContext, site: &Arc<Site>) -> Vec<Idle> {
         return found;
     }
     let (rows, site) = (context.cluster.rows(), Arc::clone(site));
-    let looking = tokio::task::spawn_blocking(move || {
+    let looking = strowger_supervisor::blocking(move || {
         let is_due = |one: &Idle| has_due(&*rows, &site, one, now);
         found.into_iter().filter(is_due).collect::<Vec<_>>()
     });
-    looking.await.unwrap_or_default()
+    looking.await
 }
 
 /// True if a customer of a campaign is due who may be called now. Others live where it is night: they stay at the

@@ -96,6 +96,16 @@ pub mod code {
     pub const TASK_CRASHED: &str = "SW0130";
     /// The store failed because the disk refused: the process ends to be started again.
     pub const DISK_FAILED: &str = "SW0443";
+    /// A node is catching up with the leader.
+    pub const CATCHING_UP: &str = "SW0460";
+    /// A request reached a node that is fenced or catching up.
+    pub const UNAVAILABLE: &str = "SW0461";
+    /// A row matches its checksum, but cannot be decoded.
+    pub const UNDECODABLE: &str = "SW0462";
+    /// The scrub found a fault in the store of a node that stays in service.
+    pub const SCRUB_STORE: &str = "SW0465";
+    /// The scrub found damaged audio, and no intact replica.
+    pub const SCRUB_RECORDINGS: &str = "SW0466";
 
     /// The site file is not TOML.
     pub const SITE_SYNTAX: &str = "SW0201";
@@ -407,6 +417,10 @@ impl Fault {
         let join = format!("strowgerd join --config {file} --data {data} --token");
         self.next = self.next.replace("strowgerd join --token", &join);
         if file != NodeConfig::OF_SERVICE {
+            self.next = self.next.replace(
+                "`strowgerd repair`",
+                &format!("`strowgerd repair --config {file}`"),
+            );
             self.next = self.next.replace(" (`systemctl stop strowgerd`)", "");
         }
         self
@@ -442,22 +456,24 @@ fn in_shell(path: &Path) -> String {
 }
 
 /// The remedy for faults of the cluster whose message does not name one.
-fn remedy(code: &str) -> Option<&'static str> {
+pub fn remedy(code: &str) -> Option<&'static str> {
     match code {
-        "SW0403" => Some(
-            "keep a copy of the data directory for analysis; then remove the node with `strowger \
-             node remove`, reset this host with `rm -r /var/lib/strowger/data \
-             /etc/strowger/node.toml`, and rejoin",
+        "SW0401" | "SW0403" | "SW0407" | "SW0422" | "SW0426" => {
+            Some("check the node's disk and memory, then run `strowgerd repair` on its host")
+        }
+        "SW0421" => Some(
+            "check free space and permissions; if the store is corrupt, run `strowgerd repair`",
         ),
         "SW0404" => Some(
             "to rejoin, stop the node (`systemctl stop strowgerd`), run `rm -r \
              /var/lib/strowger/data /etc/strowger/node.toml`, and then `strowgerd join --token \
              TOKEN` with a token from `strowger node invite` on another node",
         ),
-        "SW0407" | "SW0426" => Some(
-            "run `strowger node remove` on another node, reset this host with `rm -r \
-             /var/lib/strowger/data /etc/strowger/node.toml`, and rejoin",
+        "SW0463" => Some(
+            "the store is unchanged. Start the other nodes and retry; if they cannot form a quorum, run \
+             `strowgerd recover` on a healthy one, or `strowgerd restore` if there is none",
         ),
+        "SW0464" => Some("run `strowgerd repair` until it succeeds, then start the node"),
         "SW0427" => Some(
             "install the version the other nodes run, and restart with the same data directory",
         ),
@@ -495,6 +511,7 @@ fn exit_of(code: &str) -> Exit {
         code::DISK_FAILED => Exit::Unreachable,
         // Joining failed because no node answered, or no majority was reached.
         "SW0436" | "SW0437" => Exit::Unreachable,
+        "SW0463" | "SW0464" => Exit::Unreachable,
         code if code.starts_with("SW02") => Exit::InvalidFile,
         _ => Exit::Refused,
     }

@@ -105,6 +105,28 @@ impl Owner {
         Self { uid, gid }.give_all(&to.canonicalize()?)
     }
 
+    /// As root, continues as the owner of `directory`. Call it before starting any thread.
+    ///
+    /// # Errors
+    /// The directory is missing, or the system refuses.
+    pub fn assume(directory: &Path) -> Result<(), Fault> {
+        use rustix::process::{Gid, Uid, geteuid};
+        use std::os::unix::fs::MetadataExt;
+
+        let assumed = directory.metadata().and_then(|owner| {
+            if geteuid().is_root() {
+                rustix::thread::set_thread_gid(Gid::from_raw(owner.gid()))?;
+                rustix::thread::set_thread_uid(Uid::from_raw(owner.uid()))?;
+            }
+            Ok(())
+        });
+        assumed.map_err(|error| {
+            let next = "run this command as the owner of the data directory";
+            Fault::new(code::DATA_FOLDER, error.to_string(), next)
+                .at(directory.display().to_string())
+        })
+    }
+
     fn give_log(self, log: &Path) -> io::Result<()> {
         if let Some(folder) = log.parent() {
             std::fs::create_dir_all(folder)?;

@@ -110,6 +110,9 @@ pub struct PeerStatus {
     /// Its resource usage.
     #[serde(default, skip_serializing_if = "encoding::is_default")]
     pub usage: strowger_api::NodeUsage,
+    /// When its last scrub completed.
+    #[serde(default, skip_serializing_if = "encoding::is_default")]
+    pub scrubbed_at: Option<TimeMs>,
 }
 
 /// A piece of a blob; `None` if the node does not have it.
@@ -158,6 +161,7 @@ pub async fn status(
         version: cluster.build().version.clone(),
         state_hash: hash.map(|(_, hash)| hash),
         usage: crate::usage::measure(blobs.store().room()),
+        scrubbed_at: cluster.scrubbed_ms().map(TimeMs),
         aside: cluster.fenced_off().is_some(),
         certificate_ends: certificates.https.as_deref().map(Certificate::ends),
         sip_certificate_ends: certificates.sip.as_deref().map(Certificate::ends),

@@ -3,6 +3,7 @@
 
 use std::thread::available_parallelism;
 
+use strowger_core::encoding::strict;
 use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::fault::{Fault, code};
@@ -31,7 +32,21 @@ impl SideRuntime {
     /// # Errors
     /// A [`Fault`] if the system refuses it.
     pub fn new(name: &str) -> Result<Self, Fault> {
-        let mut builder = Builder::new_multi_thread();
+        Self::with(&mut Builder::new_multi_thread(), name)
+    }
+
+    /// The same for requests and jobs: all its threads, including the blocking pool, are [`strict`].
+    ///
+    /// # Errors
+    /// As [`SideRuntime::new`].
+    pub fn strict(name: &str) -> Result<Self, Fault> {
+        Self::with(
+            Builder::new_multi_thread().on_thread_start(strict::enable),
+            name,
+        )
+    }
+
+    fn with(builder: &mut Builder, name: &str) -> Result<Self, Fault> {
         let runtime = build(builder.thread_name(name).worker_threads(one_for(4)))?;
         Ok(Self {
             handle: runtime.handle().clone(),

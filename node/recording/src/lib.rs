@@ -8,6 +8,7 @@
 //! | [`writer`] | writes what is recorded here, and gives a copy to another node |
 //! | [`schedule`] | which recordings a node has to look at, and when |
 //! | [`replication`] | sees that two nodes have the sound, also when one of them is lost for good |
+//! | [`scrub`] | verifies the local replica, and repairs it from another |
 //! | [`layout`] | one recording, put together from the files of all nodes |
 //! | [`wav`] | its sound as a file that every player knows |
 //! | [`opus`] | the same in a small file |
@@ -28,6 +29,7 @@ pub mod limits;
 pub mod opus;
 pub mod replication;
 pub mod schedule;
+pub mod scrub;
 pub mod store;
 pub mod wav;
 pub mod writer;

@@ -64,3 +64,15 @@ pub const RECORDING_COPY_PAUSE: Duration = Duration::from_millis(25);
 /// How often a node looks whether rows of recordings are gone. If one still is at the second look, its sound
 /// is deleted: ten minutes after the row at the latest.
 pub const RECORDINGS_SWEPT: Duration = Duration::from_secs(300);
+
+/// Chunks that one step of the scrub reads: about 256 kB, like a step in the store.
+pub const SCRUB_CHUNKS: usize = 10;
+
+/// The least pause after a step of the scrub, which limits it to about 5 MB/s.
+pub const SCRUB_PAUSE: Duration = Duration::from_millis(50);
+
+/// The pause is this many times as long as the step, so the scrub takes 2 % of a core or a disk at most.
+pub const SCRUB_REST: u32 = 50;
+
+/// The longest pause, because the machine may have stalled during the step.
+pub const SCRUB_PAUSE_MAX: Duration = Duration::from_secs(2);

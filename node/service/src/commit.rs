@@ -90,7 +90,8 @@ pub async fn note(context: &NodeContext) -> Result<(), Refused> {
     noted.map(drop)
 }
 
-fn unknown() -> Refused {
+/// The error if a change may or may not have been committed.
+pub fn unknown() -> Refused {
     let what = "the change was submitted, but its result is not known yet";
     Refused(Fault::new(
         code::OUTCOME_UNKNOWN,

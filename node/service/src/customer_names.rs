@@ -76,12 +76,12 @@ impl People {
             return Ok(Self { known, others });
         };
         let rows = context.cluster.rows();
-        let reading = tokio::task::spawn_blocking(move || {
+        let reading = strowger_supervisor::blocking(move || {
             let named = ids.into_iter();
             let named = named.filter_map(|id| read(&*rows, &tenant, id));
             named.collect::<BTreeMap<String, Known>>()
         });
-        let known = reading.await.unwrap_or_default();
+        let known = reading.await;
         Ok(Self { known, others })
     }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use strowger_api as api;
 use strowger_core::crm::Profile;
+use strowger_core::encoding::strict;
 use strowger_core::ids::{AgentId, ClientName, CustomerId, TenantId};
 use strowger_core::limits as core_limits;
 use strowger_core::number::E164;
@@ -45,8 +46,11 @@ pub async fn reading<T: Send + 'static>(
     let rows = context.cluster.rows();
     let reading = tokio::task::spawn_blocking(move || read(&*rows));
     reading.await.map_err(|error| {
-        let next = "check this node's log";
-        Refused(Fault::new(code::START, error.to_string(), next))
+        let what = error.to_string();
+        if let Ok(panic) = error.try_into_panic() {
+            strict::propagate(panic);
+        }
+        Refused(Fault::new(code::START, what, "check this node's log"))
     })
 }
 

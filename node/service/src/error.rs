@@ -122,6 +122,7 @@ impl Refused {
                 StatusCode::CONFLICT
             }
             code::NO_QUORUM
+            | code::UNAVAILABLE
             | code::BLOB_MAJORITY
             | code::BUSY
             | code::DISK_FULL

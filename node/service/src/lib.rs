@@ -3,6 +3,7 @@
 
 pub mod access_scope;
 mod alarm_events;
+pub mod availability;
 pub mod billing;
 pub mod boards;
 pub mod campaign_rule;
@@ -38,6 +39,7 @@ pub mod queue_log;
 pub mod quorum;
 pub mod rate_limit;
 pub mod response_cache;
+pub mod scrub;
 pub mod view;
 
 use std::collections::{BTreeSet, HashMap};
@@ -380,11 +382,13 @@ impl NodeContext {
             // The other checks may wait for the same lock as the calls.
             return vec![why];
         }
+        if let Some(state) = self.cluster.unavailable() {
+            return vec![state.to_string()];
+        }
         let figures = self.cluster.figures();
         let behind = figures.last_log.saturating_sub(figures.applied);
         let checks = [
             (self.ending.load(Ordering::Relaxed), "shutting down"),
-            (self.cluster.fenced_off().is_some(), "fenced off"),
             (!self.reaches_majority(), "no quorum"),
             (behind > limits::READY_LAG_MAX, "lagging behind the leader"),
             (!self.gauges.serves_sip(), "SIP is not ready yet"),

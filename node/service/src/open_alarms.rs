@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 use axum::Json;
 use axum::extract::{Path, State};
 use strowger_api as api;
-use strowger_cluster::{FencedOff, beat};
+use strowger_cluster::beat;
 use strowger_core::ids::NodeId;
 use strowger_core::operations::alarm::AcknowledgementRow;
 use strowger_core::ports::NodeNumber;
 use strowger_core::state::command::Command;
 use strowger_core::time::TimeMs;
 use strowger_platform::alarms::Severity;
-use strowger_platform::fault::code;
+use strowger_platform::fault::{code, remedy};
 
 use crate::access_scope::AccessScope;
 use crate::commit::{applied, commit};
@@ -204,8 +204,7 @@ impl NodeContext {
                 let id = node.id;
                 let what =
                     format!("the state of {id} diverged from the majority at log index {index}");
-                let next = "save a copy of its data directory for analysis, remove the node, delete its data \
-                 directory and node file, then rejoin it";
+                let next = remedy("SW0403").unwrap_or(PAGE);
                 found.push(Finding::new("SW0403", id, what, next));
             }
         }
@@ -216,30 +215,13 @@ impl NodeContext {
             found.push(Finding::new(code::INVARIANT, "compare", what, PAGE));
         }
         found.extend(findings(&state, now));
+        self.add_unavailable(&mut found);
         found
     }
 
     /// Findings about the cluster: which nodes take part, and whether one leads.
     fn agreement(&self, own: NodeId) -> Vec<Finding> {
         let mut found = Vec::new();
-        if let Some(why) = self.cluster.fenced_off() {
-            let code = match &why {
-                FencedOff::Store(_) => "SW0401",
-                FencedOff::Disk(_) => code::DISK_FAILED,
-                FencedOff::Agreement(_) => "SW0402",
-                FencedOff::StateDiffers { .. } => "SW0403",
-                FencedOff::Removed => "SW0404",
-                FencedOff::Forgot { .. } => "SW0407",
-                FencedOff::TooOld(_) => "SW0427",
-                FencedOff::Incompatible { .. } => "SW0428",
-            };
-            let text = why.to_string();
-            let what = text
-                .split_once(": ")
-                .map_or(text.as_str(), |(_, what)| what);
-            let what = format!("{own} is fenced off: {what}");
-            found.push(Finding::new(code, own, what, PAGE));
-        }
         for (node, theirs) in self.cluster.incompatible() {
             let (node, ours) = (NodeId(node), self.cluster.build());
             let what = format!("{node} was refused: its build {theirs} cannot run with {ours}");
@@ -250,7 +232,7 @@ impl NodeContext {
             let node = NodeId(node);
             let what =
                 format!("{node} restarted with stale data, missing writes it had acknowledged");
-            let next = "remove the node, delete its data directory and node file, then rejoin it";
+            let next = remedy("SW0407").unwrap_or(PAGE);
             found.push(Finding::new("SW0407", node, what, next));
         }
         let members = self.cluster.members();

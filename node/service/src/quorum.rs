@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use strowger_cluster::{Member, beat};
+use strowger_cluster::{Member, Unavailable, beat};
 use strowger_core::ids::NodeId;
 
 use crate::NodeContext;
@@ -33,7 +33,9 @@ impl NodeContext {
     /// True when no majority was reached for longer than an election takes: the exchange takes
     /// no new calls.
     pub fn is_cut_off(&self) -> bool {
-        if self.reaches_majority() {
+        // A node that catches up has no lease yet, but a leader.
+        let has_leader = |state: Unavailable| state.is_catching_up() && state != Unavailable::Empty;
+        if self.reaches_majority() || self.cluster.unavailable().is_some_and(has_leader) {
             *self.reached.0.lock() = Instant::now();
             return false;
         }

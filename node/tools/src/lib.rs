@@ -4,9 +4,11 @@
 //! |---|---|
 //! | [`setup`] | `init`, `join` and `move`: node file, checks of the machine |
 //! | [`recover`] | going on with one survivor |
+//! | [`repair`] | replacing a damaged store from the peers |
 //! | [`demo`] | a three-node exchange on one machine |
 
 pub mod demo;
 pub mod limits;
 pub mod recover;
+pub mod repair;
 pub mod setup;

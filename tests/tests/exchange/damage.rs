@@ -1,9 +1,13 @@
-//! Damages the store of a node that does not run.
+//! Damages the store and files of a node.
 
+use std::fs::File;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use rocksdb::{DB, IteratorMode, Options};
 use strowger_tests::cluster::Cluster;
+use strowger_tests::poll::eventually;
 
 const FAMILIES: [&str; 6] = ["default", "raft", "state", "crm", "crm_idx", "local"];
 
@@ -40,4 +44,46 @@ pub fn entries(db: &DB) -> Vec<Vec<u8>> {
     let mut keys = keys(db, "raft");
     keys.retain(|key| key.len() == 13 && key[4] == b'l');
     keys
+}
+
+/// Writes a value with a valid checksum, as faulty memory or a bug would.
+pub fn forge(db: &DB, family: &str, key: &[u8], value: &[u8]) {
+    let length = u64::try_from(key.len()).expect("short").to_be_bytes();
+    let sum = blake3::hash(&[family.as_bytes(), &length, key, value].concat());
+    let handle = db.cf_handle(family).expect("family");
+    db.put_cf(handle, key, [value, &sum.as_bytes()[..8]].concat())
+        .expect("put");
+}
+
+/// Inverts 16 bytes of a file in place.
+pub fn overwrite(path: &Path, offset: u64) {
+    let file = File::options()
+        .read(true)
+        .write(true)
+        .open(path)
+        .expect("the file exists");
+    let mut bytes = [0_u8; 16];
+    file.read_exact_at(&mut bytes, offset)
+        .expect("within the file");
+    file.write_all_at(&bytes.map(|byte| !byte), offset)
+        .expect("written");
+}
+
+/// Damages the largest SST file of a family, a quarter of the way in. The node may be running.
+pub fn corrupt_sst(data: &Path, family: &str) {
+    let store = data.join("store");
+    // A compaction may delete a file while the manifest is being read.
+    let db = eventually(Duration::from_secs(10), "the store opens", || {
+        DB::open_cf_for_read_only(&Options::default(), &store, FAMILIES, false).ok()
+    });
+    let mut files = db.live_files().expect("listed");
+    files.retain(|file| file.column_family_name == family);
+    let sst = files
+        .iter()
+        .max_by_key(|file| file.size)
+        .expect("an SST file");
+    overwrite(
+        &store.join(sst.name.trim_start_matches('/')),
+        sst.size as u64 / 4,
+    );
 }

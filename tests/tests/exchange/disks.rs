@@ -63,7 +63,7 @@ impl<'a> History<'a> {
 }
 
 /// An alarm with this code, as node `asked` reports it.
-fn alarm(cluster: &Cluster, asked: u64, code: &str) -> Value {
+pub fn alarm(cluster: &Cluster, asked: u64, code: &str) -> Value {
     eventually(SOON, code, || {
         let overview = cluster.api(asked).get("/v1/overview").ok()?.json;
         let alarms = overview["alarms"].as_array()?.clone();
@@ -72,7 +72,7 @@ fn alarm(cluster: &Cluster, asked: u64, code: &str) -> Value {
 }
 
 /// Waits until the others have taken the addresses of `node`.
-fn declared_down(cluster: &Cluster, node: u64) {
+pub fn declared_down(cluster: &Cluster, node: u64) {
     let other = cluster.api(node % 3 + 1);
     eventually(SOON, "its addresses have moved", || {
         let nodes = other.list("/v1/nodes")?;

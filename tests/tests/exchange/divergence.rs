@@ -33,15 +33,7 @@ fn tamper(store: &Path) {
     let entered = found.expect("figures count callers who entered") + name.len();
     assert_eq!(value[entered], 1, "one caller so far");
     value[entered] += 1;
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(b"state");
-    hasher.update(&u64::try_from(key.len()).expect("short").to_be_bytes());
-    hasher.update(&key);
-    hasher.update(&value);
-    let mut sum = [0; 8];
-    hasher.finalize_xof().fill(&mut sum);
-    value.extend_from_slice(&sum);
-    db.put_cf(state, key, value).expect("put");
+    crate::damage::forge(&db, "state", &key, &value);
 }
 
 fn call_4008(cluster: &Cluster, caller: &Phone, service: usize) {
@@ -120,5 +112,9 @@ fn node_whose_state_differs_is_fenced_off_and_others_go_on() {
     assert_eq!(code, Some(1), "{said}");
     assert!(said.contains("SW0403"), "{said}");
     println!("started again: {said}");
+
+    crate::repair::repair(&mut cluster, wrong);
+    call_4008(&cluster, &caller, 0);
+    crate::repair::assert_consistent(&cluster);
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }

@@ -103,6 +103,7 @@ mod redial;
 mod rehearse;
 mod remote_agents;
 mod renewal;
+mod repair;
 mod reports;
 mod reviews;
 mod secure_trunks;

@@ -24,7 +24,7 @@ const CUSTOMER_HZ: u32 = 440;
 const AGENT_HZ: u32 = 700;
 
 /// Lets the queue record its calls.
-fn records(folder: &Path) {
+pub fn records(folder: &Path) {
     let file = folder.join("basic.toml");
     let text = std::fs::read_to_string(&file).expect("it was copied there");
     let changed = text.replace("strategy = ", "record = \"always\"\nstrategy = ");
@@ -33,7 +33,7 @@ fn records(folder: &Path) {
 }
 
 /// A service address that a node holds.
-fn held_by(cluster: &Cluster, node: u64) -> SocketAddr {
+pub fn held_by(cluster: &Cluster, node: u64) -> SocketAddr {
     let mut held = cluster.sip().iter();
     *held
         .find(|address| cluster.holder(**address) == node)
@@ -41,7 +41,7 @@ fn held_by(cluster: &Cluster, node: u64) -> SocketAddr {
 }
 
 /// A customer and an agent who hear each other.
-struct Talk {
+pub struct Talk {
     agent: Phone,
     _customer: Phone,
     /// The customer's end.
@@ -52,7 +52,7 @@ struct Talk {
 
 impl Talk {
     /// The customer calls at one address, and the agent is registered at the other one.
-    fn begin(cluster: &Cluster, called: SocketAddr, registered: SocketAddr) -> Self {
+    pub fn begin(cluster: &Cluster, called: SocketAddr, registered: SocketAddr) -> Self {
         let agent = Phone::new(
             IpAddr::from([127, 0, 0, 81]),
             "1001",
@@ -77,8 +77,16 @@ impl Talk {
         }
     }
 
+    /// Checks that both still hear each other.
+    pub fn assert_audio(&self) {
+        for (end, hz) in [(&self.call, AGENT_HZ), (&self.offer, CUSTOMER_HZ)] {
+            end.audio().reset();
+            hears(end, hz);
+        }
+    }
+
     /// The customer hangs up. Returns the recording that the record names.
-    fn end(&self, cluster: &Cluster) -> String {
+    pub fn end(&self, cluster: &Cluster) -> String {
         self.call.hang_up();
         self.offer.ended(SOON).expect("the agent is told");
         eventually(SOON, "the record names the recording", || {
@@ -90,7 +98,7 @@ impl Talk {
 }
 
 /// A recording, as the interface shows it.
-fn shown(cluster: &Cluster, id: &str) -> Option<Value> {
+pub fn shown(cluster: &Cluster, id: &str) -> Option<Value> {
     let answer = cluster.any_api().get(&format!("/v1/recordings/{id}"));
     let answer = answer.ok().filter(|answer| answer.status == 200)?;
     Some(answer.json)
@@ -202,7 +210,7 @@ fn a_recorded_call_outlives_its_node_in_one_file() {
 }
 
 /// The file of a recording on the disk of a node.
-fn stored(cluster: &Cluster, node: u64, id: &str) -> Option<PathBuf> {
+pub fn stored(cluster: &Cluster, node: u64, id: &str) -> Option<PathBuf> {
     let folder = cluster.dir().join(format!("n{node}/data/recordings"));
     let folders = std::fs::read_dir(folder).ok()?.flatten();
     let mut files = folders.map(|folder| folder.path().join(id));

@@ -18,6 +18,8 @@ fn node(id: &str, applied: u64, hash: &str) -> Node {
         witness: false,
         usage: Default::default(),
         sip_certificate_ends_at: None,
+        detail: None,
+        scrubbed_at: None,
         service_addresses: Vec::new(),
     }
 }

@@ -97,6 +97,7 @@ impl Look<'_> {
             "held" => "on hold",
             "signed-out" => "signed out",
             "no-phone" => "no phone",
+            "catching-up" => "catching up",
             "no-answer" => "no answer",
             "node-lost" => "node failure",
             "callback-taken" => "callback",

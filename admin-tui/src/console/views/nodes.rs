@@ -112,7 +112,7 @@ pub fn gauges(look: &Look<'_>, node: &Node) -> [Gauge; 3] {
 fn tone(state: &str) -> Tone {
     match state {
         "up" => Tone::Good,
-        "suspect" | "draining" => Tone::Warn,
+        "suspect" | "draining" | "catching_up" => Tone::Warn,
         "down" => Tone::Bad,
         _ => Tone::Plain,
     }
@@ -146,6 +146,7 @@ pub fn detail(look: &Look<'_>, id: &str) -> Vec<Line> {
     lines.extend(
         gauges(look, node).map(|gauge| field(&gauge.name, words(&gauge.text).tone(gauge.tone()))),
     );
+    lines.extend(node.detail.as_deref().map(plain));
     lines.push(heading(look.say("Service addresses")));
     let cluster = look.model.cluster.iter();
     let held = cluster.flat_map(|cluster| &cluster.service_addresses);

@@ -70,7 +70,12 @@ pub async fn run(context: Arc<NodeContext>) {
                 continue;
             }
             let (node, own) = (Arc::clone(&context), target.clone());
-            let start = move || Writer::new(Arc::clone(&node), own.clone()).run();
+            let start = move || {
+                let target = own.clone();
+                Arc::clone(&node).run_job("crm-writes", move |context| {
+                    Writer::new(context, target.clone()).run()
+                })
+            };
             let writer = strowger_supervisor::run(format!("crm:{}", target.name), start);
             let turn = AbortOnDropHandle::new(tokio::spawn(writer));
             turns.push((target, turn));
@@ -320,8 +325,8 @@ impl Writer {
     async fn tell(&mut self, why: &str) {
         let prefix = keys::all_owed(&self.target.tenant, &self.target.name);
         let (rows, done) = (self.context.cluster.rows(), self.done.clone());
-        let counting = tokio::task::spawn_blocking(move || waiting(&*rows, &prefix, done));
-        let count = counting.await.unwrap_or_default();
+        let counting = strowger_supervisor::blocking(move || waiting(&*rows, &prefix, done));
+        let count = counting.await;
         let count = match count {
             limits::OWED_COUNTED.. => format!("{} or more calls are waiting", limits::OWED_COUNTED),
             1 => "1 call is waiting".to_owned(),

@@ -39,6 +39,8 @@ const CLOSE_SLOW: u16 = 1008;
 const CLOSE_ENDING: u16 = 1001;
 /// Close code: try another node (RFC 6455 §7.4.2, registered as "try again later").
 const CLOSE_BEHIND: u16 = 1013;
+/// Close code: internal error.
+const CLOSE_ERROR: u16 = 1011;
 /// Close code: the reader's token is not valid any more.
 const CLOSE_REVOKED: u16 = 4001;
 /// How long a reader waits whose cursor is ahead of this node. Then it is sent elsewhere: it
@@ -158,7 +160,21 @@ enum End {
 }
 
 async fn serve(context: &NodeContext, mut socket: WebSocket, start: Start, bearer: Bearer) {
-    let end = stream(context, &mut socket, start, bearer).await;
+    let end = match context
+        .guarded(stream(context, &mut socket, start, bearer))
+        .await
+    {
+        Ok(end) => end,
+        Err(refused) if refused.0.code == code::UNAVAILABLE => {
+            End::Close(CLOSE_BEHIND, "node is unavailable, try another node")
+        }
+        Err(Refused(fault)) => {
+            if let Ok(text) = serde_json::to_string(&fault.body()) {
+                let _ = put(&mut socket, Message::text(text)).await;
+            }
+            End::Close(CLOSE_ERROR, "cannot read an event")
+        }
+    };
     let (code, reason) = match end {
         End::Left => return,
         End::Close(code, reason) => (code, reason),

@@ -19,14 +19,22 @@ use crate::metrics::{Readings, text};
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Liveness probe: the process responds, and signalling and call processing are running.
+/// Liveness probe: the process responds, is not fenced off, and signalling and call processing are running.
 #[utoipa::path(get, path = "/health/live", responses((status = 200), (status = 503)))]
 pub async fn live(State(context): Shared) -> impl IntoResponse {
     let crashing = strowger_supervisor::tasks()
         .into_iter()
         .filter(|(_, status)| status.is_down())
         .map(|(task, _)| format!("task {task} keeps crashing"));
-    let why: Vec<String> = crashing.chain(context.sign_of_life.missing()).collect();
+    // Not while it catches up, which a restart would only delay.
+    let fence = context
+        .cluster
+        .unavailable()
+        .filter(|state| !state.is_catching_up());
+    let why: Vec<String> = crashing
+        .chain(fence.map(|state| state.to_string()))
+        .chain(context.sign_of_life.missing())
+        .collect();
     if why.is_empty() {
         return (StatusCode::OK, axum::Json(json!({ "live": true })));
     }

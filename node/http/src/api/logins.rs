@@ -17,10 +17,10 @@ use crate::limits;
 pub async fn refused(context: &NodeContext) -> BTreeMap<String, String> {
     let (rows, now) = (context.cluster.rows(), context.now());
     let end = context.cluster.figures().applied + 1;
-    let reading = tokio::task::spawn_blocking(move || read(&*rows, end, now));
+    let reading = strowger_supervisor::blocking(move || read(&*rows, end, now));
     // An account is an extension, or a phone with several.
     let mut refused = BTreeMap::new();
-    let accounts = reading.await.unwrap_or_default();
+    let accounts = reading.await;
     let state = context.state.read();
     for (account, words) in accounts {
         let phone = strowger_platform::phone_login::phone_of(&account);

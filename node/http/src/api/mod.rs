@@ -9,6 +9,7 @@ mod at_hand;
 mod audit;
 mod audit_findings;
 mod auth;
+mod availability;
 mod backup;
 mod backward;
 mod blocklist;
@@ -471,6 +472,10 @@ fn router(context: Arc<NodeContext>) -> Router {
         .merge(closed)
         .fallback(error::no_such_path)
         .method_not_allowed_fallback(error::no_such_method)
+        .layer(middleware::from_fn_with_state(
+            Arc::clone(&context),
+            availability::gate,
+        ))
         .layer(middleware::from_fn(pages::answer_pages))
         .with_state(context)
 }

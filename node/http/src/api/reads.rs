@@ -124,7 +124,9 @@ async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
     }
     let last_log = context.cluster.figures().last_log;
     let reach = context.reach(&members);
-    view::nodes(&context.state.read(), &reach, &answers, last_log)
+    let mut nodes = view::nodes(&context.state.read(), &reach, &answers, last_log);
+    context.describe_unavailable(&mut nodes);
+    nodes
 }
 
 /// Lists extensions.

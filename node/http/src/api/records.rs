@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::body::{Body, Bytes};
+use axum::body::Bytes;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -124,8 +124,8 @@ pub async fn cdrs(State(context): Shared, Query(asked): Query<Asked>) -> Result<
     let namer = Namer::present(&context)?.where_read(asked.last.is_some());
     let scope = scope();
     let rows = context.cluster.rows();
-    let (sender, receiver) = mpsc::channel::<Result<Bytes, std::convert::Infallible>>(2);
-    tokio::task::spawn_blocking(move || {
+    let (sender, receiver) = mpsc::channel(2);
+    let producer = tokio::task::spawn_blocking(move || {
         let mut search = Search::begin(filter, order, &*rows);
         let (mut left, mut text, mut first) = (limit, String::from("["), true);
         while left > 0 {
@@ -151,12 +151,8 @@ pub async fn cdrs(State(context): Shared, Query(asked): Query<Asked>) -> Result<
         text.push(']');
         let _ = sender.blocking_send(Ok(text.into()));
     });
-    let parts = futures_util::stream::unfold(receiver, |mut receiver| async {
-        let part = receiver.recv().await?;
-        Some((part, receiver))
-    });
     let kind = [(header::CONTENT_TYPE, "application/json")];
-    Ok((kind, Body::from_stream(parts)).into_response())
+    Ok((kind, super::availability::streamed(receiver, producer)).into_response())
 }
 
 fn shown(scope: &AccessScope, key: &[u8], row: &CdrRow) -> api::Cdr {

@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::body::Body as File;
 use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -140,16 +139,12 @@ pub async fn data(State(context): Shared, Query(whom): Query<Whom>) -> Result<Re
         )
     })?;
     note(&context).await?;
-    let pieces = strowger_gdpr::export::begin(context, subject, place);
-    let pieces = futures_util::stream::unfold(pieces, |mut pieces| async move {
-        let piece = pieces.recv().await?;
-        Some((piece, pieces))
-    });
+    let (pieces, producer) = strowger_gdpr::export::begin(context, subject, place);
     let headers = [
         (header::CONTENT_TYPE, "application/zip"),
         (header::CACHE_CONTROL, "no-store"),
     ];
-    Ok((headers, File::from_stream(pieces)).into_response())
+    Ok((headers, super::availability::streamed(pieces, producer)).into_response())
 }
 
 /// Things that are still to be done for a person, in words.

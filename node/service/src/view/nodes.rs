@@ -141,6 +141,10 @@ pub fn nodes(
                     _ => "learner",
                 }
                 .to_owned(),
+                detail: None,
+                scrubbed_at: answer
+                    .and_then(|status| status.scrubbed_at)
+                    .map(TimeMs::rfc3339),
                 term: answer.map(|status| status.term),
                 applied: answer.map(|status| status.applied),
                 lag: answer.map(|status| end.saturating_sub(status.applied)),

@@ -64,6 +64,8 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let (mut renewed, mut asked) = (Instant::now(), Instant::now());
     let mut notes = Notes::default();
     loop {
+        let guard = shared.cluster.read_guard();
+        let is_watched = !guard.is_cancelled();
         nat::settle(&shared);
         let done = settle(&shared, &mut notes).await;
         if renewed.elapsed() >= RENEWAL {
@@ -81,6 +83,8 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
         systemd::turned(Duty::Addresses);
         let pause = if done { LOOK } else { RETRY };
         tokio::select! {
+            // A fenced node applies no entry that would wake it.
+            () = guard.cancelled(), if is_watched => {}
             _ = changed.changed() => {}
             _ = site.changed() => {}
             () = tokio::time::sleep(pause) => {}

@@ -249,6 +249,8 @@ mod tests {
             witness: false,
             usage: Default::default(),
             sip_certificate_ends_at: None,
+            detail: None,
+            scrubbed_at: None,
             id: id.to_owned(),
             address: String::new(),
             state: state.to_owned(),

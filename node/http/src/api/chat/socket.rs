@@ -25,11 +25,9 @@ impl From<Refused> for End {
 }
 
 pub(super) async fn serve(mut socket: WebSocket, client: Client, nodes: Vec<String>) {
-    let stop = client.context.stop.clone();
-    if let Some(Err(End::Refused(refused))) = stop
-        .run_until_cancelled(run(&mut socket, client, nodes))
-        .await
-    {
+    let context = client.context.clone();
+    let session = async { context.guarded(run(&mut socket, client, nodes)).await? };
+    if let Some(Err(End::Refused(refused))) = context.stop.run_until_cancelled(session).await {
         let _ = send(&mut socket, &error(None, &refused, true)).await;
     }
     let _ = timeout(
@@ -97,7 +95,7 @@ async fn respond(
 fn error(id: Option<String>, refused: &Refused, may_retry: bool) -> Frame {
     let retry = match &*refused.0.code {
         code::CHAT_RATE_LIMIT => may_retry,
-        code::NO_QUORUM | code::OUTCOME_UNKNOWN | code::BUSY => true,
+        code::NO_QUORUM | code::OUTCOME_UNKNOWN | code::BUSY | code::UNAVAILABLE => true,
         _ => false,
     };
     Frame::Error {

@@ -1,0 +1,56 @@
+//! The check of when each node last verified its store and recordings.
+
+use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp};
+use strowger_api::{Alarm, Node};
+
+use super::{Check, Outcome, check, with_remedy};
+use crate::text;
+
+const NAME: &str = "scrub";
+/// Enough for a pass over several terabytes.
+const OVERDUE: SignedDuration = SignedDuration::from_hours(30 * 24);
+
+pub(super) fn last_completed(
+    nodes: &[Node],
+    alarms: &[Alarm],
+    now: Timestamp,
+    zone: &TimeZone,
+) -> Check {
+    for (code, outcome) in [
+        ("SW0465", Outcome::Wrong),
+        ("SW0462", Outcome::Warning),
+        ("SW0466", Outcome::Warning),
+    ] {
+        let faults = with_remedy(alarms, code);
+        if !faults.is_empty() {
+            return check(NAME, &faults, String::new()).counts_as(outcome);
+        }
+    }
+    let describe = |node: &Node| match (&node.scrubbed_at, node.applied) {
+        (Some(at), _) => format!("{} completed {}", node.id, text::local(at, zone)),
+        (None, Some(_)) => format!("{} not completed yet", node.id),
+        (None, None) => format!("no response from {}", node.id),
+    };
+    let mut times = nodes
+        .iter()
+        .filter_map(|node| node.scrubbed_at.as_ref()?.parse::<Timestamp>().ok());
+    let outcome = if times.any(|at| now.duration_since(at) > OVERDUE) {
+        Outcome::Warning
+    } else if nodes
+        .iter()
+        .any(|node| node.applied.is_none() || node.detail.is_some())
+    {
+        Outcome::Unknown
+    } else if nodes.iter().any(|node| node.scrubbed_at.is_none()) {
+        Outcome::Note
+    } else {
+        Outcome::Fine
+    };
+    check(
+        NAME,
+        &nodes.iter().map(describe).collect::<Vec<_>>(),
+        String::new(),
+    )
+    .counts_as(outcome)
+}

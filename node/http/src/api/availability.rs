@@ -1,0 +1,87 @@
+//! The gate in front of all routes: no response is built from incomplete data.
+
+use std::io;
+use std::sync::Arc;
+
+use axum::body::{Body, Bytes, HttpBody};
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::Response;
+use futures_util::{StreamExt, stream};
+use strowger_service::availability::catch_read_error;
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, commit};
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+
+/// Answers 503 while this node is fenced or catching up, and if that begins during a read.
+pub async fn gate(
+    State(context): State<Arc<NodeContext>>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Refused> {
+    let path = request.uri().path();
+    if path == "/metrics" || path.starts_with("/health/") {
+        return Ok(next.run(request).await);
+    }
+    context.cluster.started().await;
+    let guard = context.cluster.read_guard();
+    context.check_available()?;
+    if request.method().is_safe() {
+        let response = context.guarded(next.run(request)).await?;
+        return Ok(response.map(|body| guarded(body, guard)));
+    }
+    match catch_read_error(next.run(request)).await {
+        Ok(response) if response.status().is_success() => Ok(response),
+        // Clients repeat a change after 503, but this one may have been committed.
+        _ if guard.is_cancelled() => Err(commit::unknown()),
+        result => result,
+    }
+}
+
+/// Aborts a streamed body once `guard` is cancelled, so that the client cannot take it for complete.
+fn guarded(body: Body, guard: CancellationToken) -> Body {
+    if HttpBody::size_hint(&body).exact().is_some() {
+        return body;
+    }
+    Body::from_stream(stream::try_unfold(
+        (body.into_data_stream(), guard),
+        |(mut parts, guard)| async move {
+            let part = parts.next().await.transpose().map_err(io::Error::other)?;
+            if guard.is_cancelled() {
+                return Err(io::Error::other("the node became unavailable"));
+            }
+            Ok(part.map(|part| (part, (parts, guard))))
+        },
+    ))
+}
+
+/// A body of the parts that `producer` sends. It is aborted if the producer unwinds, as after a failed read.
+pub fn streamed(mut parts: mpsc::Receiver<io::Result<Bytes>>, producer: JoinHandle<()>) -> Body {
+    let failure = stream::once(producer)
+        .filter_map(|ended| async move { ended.err().map(|why| Err(why.into())) });
+    Body::from_stream(stream::poll_fn(move |task| parts.poll_recv(task)).chain(failure))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn truncated_stream_ends_with_an_error() {
+        for (fences, unwinds) in [(false, false), (true, false), (false, true)] {
+            let ((sender, parts), guard) = (mpsc::channel(1), CancellationToken::new());
+            let fence = guard.clone();
+            let producer = tokio::spawn(async move {
+                sender.send(Ok(Bytes::from("page"))).await.expect("sent");
+                if fences {
+                    fence.cancel();
+                }
+                assert!(!unwinds);
+            });
+            let read = axum::body::to_bytes(guarded(streamed(parts, producer), guard), 64).await;
+            assert_eq!(read.is_err(), fences || unwinds);
+        }
+    }
+}

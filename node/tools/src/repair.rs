@@ -1,0 +1,93 @@
+//! `strowgerd repair`: replaces this node's store with the leader's. Its identity, recordings and audio files stay.
+
+use std::cell::Cell;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use strowger_cluster::ClusterConfig;
+use strowger_cluster::repair::{Progress, Repair};
+use strowger_core::ids::NodeId;
+use strowger_core::ports::{Machine, RowsRead};
+use strowger_core::state::command::Command;
+use strowger_core::state::engine::machine::encode_command;
+use strowger_core::state::{ExchangeMachine, SharedState};
+use strowger_platform::config::NodeConfig;
+use strowger_platform::doctor::Idle;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::ownership::Owner;
+use strowger_platform::{bootstrap, runtime};
+
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Repairs the node of `file`, with progress on standard error.
+///
+/// # Errors
+/// A healthy daemon is running, no quorum has the data, or the transfer fails.
+pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<(), Fault> {
+    let config = NodeConfig::load(file)?;
+    bootstrap::load(&config)?;
+    // Root's files, even those of an interrupted run, would keep the daemon from starting.
+    Owner::assume(&config.data)?;
+    let node = NodeId(config.id);
+    let next_line = Cell::new(Instant::now());
+    let progress = |Progress {
+                        source,
+                        rows,
+                        total,
+                        ..
+                    }: Progress| {
+        if Instant::now() >= next_line.get() {
+            next_line.set(Instant::now() + PROGRESS_INTERVAL);
+            eprintln!(
+                "copied {rows} of about {total} rows from {}",
+                NodeId(source)
+            );
+        }
+    };
+    let repair = Repair {
+        barrier: encode_command(&Command::NodeRepair { node }),
+        check: &|rows| check(rows, node),
+        progress: &progress,
+    };
+    eprintln!("repairing {node} from its peers");
+    runtime::run(async {
+        let done = repair.run(&settings(&config)).await.map_err(|error| {
+            Fault::of(
+                code::DATA_FOLDER,
+                &error,
+                "run `strowger explain` with this code",
+            )
+            .of_node(&config.file, &config.data)
+        })?;
+        println!(
+            "repaired node={} from={} entry={} rows={}",
+            config.id, done.source, done.index, done.rows
+        );
+        eprintln!(
+            "the old store was deleted; start the node, unless its service manager restarts it"
+        );
+        Ok(())
+    })
+}
+
+/// Checks that the node can start on the copied rows, and that a majority vouches for them.
+fn check(rows: &dyn RowsRead, node: NodeId) -> Result<(), String> {
+    let state = SharedState::default();
+    let mut machine = ExchangeMachine::new(state.clone(), Box::new(Idle));
+    machine.restore(rows);
+    if let Some(level) = machine.beyond(&[]) {
+        return Err(format!(
+            "they are at feature level {level}, so upgrade this node first"
+        ));
+    }
+    let state = state.read();
+    if state.compare.undecided {
+        return Err("their states differ, and none has a majority (SW0406)".to_owned());
+    }
+    if state.diverged(node).is_some() {
+        return Err(
+            "below feature level 3, a diverged node must be removed and rejoined".to_owned(),
+        );
+    }
+    Ok(())
+}
