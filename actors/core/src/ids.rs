@@ -189,6 +189,13 @@ minted_id!(
 );
 
 minted_id!(
+    ImportRunId,
+    "import_",
+    "an import id such as import_0000000001A47",
+    "One run of an import, which can be undone."
+);
+
+minted_id!(
     ErasureId,
     "erasure_",
     "an erasure id such as erasure_0000000001A46",

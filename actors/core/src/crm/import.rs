@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::keys;
 use crate::encoding::decode_row;
-use crate::ids::{CopyName, TenantId};
+use crate::ids::{CopyName, ImportRunId, TenantId};
 use crate::limits;
 use crate::ports::{RowsRead, Table};
 use crate::time::TimeMs;
@@ -42,6 +42,9 @@ pub struct ImportRow {
     /// Why it came to nothing last.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub failure: String,
+    /// The run that journals its changes, once it has made any.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub run: Option<ImportRunId>,
 }
 
 impl ImportRow {
@@ -61,6 +64,7 @@ impl ImportRow {
             mark: String::new(),
             failures: 0,
             failure: String::new(),
+            run: None,
         }
     }
 
@@ -68,7 +72,11 @@ impl ImportRow {
     /// completely, until the next is complete.
     #[must_use]
     pub fn again(self, now: TimeMs) -> Self {
+        // One undo then covers both attempts.
+        let is_retry =
+            self.ended_at.is_none() && now.since(self.updated_at) < limits::IMPORT_RETRY_MS;
         Self {
+            run: self.run.filter(|_| is_retry),
             mark: self.mark,
             failures: self.failures,
             failure: self.failure,

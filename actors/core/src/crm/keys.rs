@@ -2,7 +2,9 @@
 //! contains, so that no key is the beginning of another tenant's or customer's.
 
 use super::history::HistoryOf;
-use crate::ids::{CrmName, CustomerId, ErasureId, InteractionId, KindName, RecordId, TenantId};
+use crate::ids::{
+    CrmName, CustomerId, ErasureId, ImportRunId, InteractionId, KindName, RecordId, TenantId,
+};
 use crate::limits;
 use crate::number::E164;
 use crate::time::TimeMs;
@@ -135,6 +137,26 @@ pub fn import(tenant: &TenantId, id: &str) -> Vec<u8> {
     let mut key = imports(tenant);
     key.extend_from_slice(id.as_bytes());
     key
+}
+
+/// Prefix of a tenant's import runs, oldest first.
+pub fn import_runs(tenant: &TenantId) -> Vec<u8> {
+    [tenant.as_str().as_bytes(), b"\0u"].concat()
+}
+
+/// Key of an import run.
+pub fn import_run(tenant: &TenantId, id: ImportRunId) -> Vec<u8> {
+    [import_runs(tenant).as_slice(), &id.0.to_be_bytes()].concat()
+}
+
+/// Prefix of a run's undo journal.
+pub fn journal(tenant: &TenantId, id: ImportRunId) -> Vec<u8> {
+    [tenant.as_str().as_bytes(), b"\0j", &id.0.to_be_bytes()].concat()
+}
+
+/// Key of a journal entry.
+pub fn journal_entry(tenant: &TenantId, id: ImportRunId, seq: u64) -> Vec<u8> {
+    [journal(tenant, id).as_slice(), &seq.to_be_bytes()].concat()
 }
 
 /// Beginning of the refused lines of an import.

@@ -4,13 +4,14 @@
 //! erasing are one function ([`Traces::of`]): a row in which nothing is left is one that it lets stay.
 
 use super::case::{Case, CaseContent};
+use super::journal::{ImportedChange, JournalEntry, SpareReason};
 use super::person::{Person, is_written, without_numbers, without_word};
 use super::{Owed, Version, Versioned};
 use crate::acd::abandoned::is_same_number;
 use crate::call::cdr::{CdrRow, record_of};
 use crate::call::{LegRole, LegRow};
 use crate::conversation::ConversationRow;
-use crate::conversation::read::is_with;
+use crate::conversation::read::{emails, is_with};
 use crate::crm::customer::read_customer;
 use crate::encoding::{decode_row, encode_row, retold};
 use crate::ids::{CustomerId, Extension, TenantId};
@@ -262,10 +263,11 @@ impl<'a> Traces<'a> {
             }
             Table::Event => self.in_event(value),
             Table::Audit => self.in_audit(value),
-            // The reason why a line was refused may quote it.
-            Table::CustomerImport => {
-                in_words(value, |text| self.without_name(text, self.without(text))).into()
-            }
+            Table::CustomerImport => match crate::encoding::decode(value).ok() {
+                Some(entry) => self.in_journal(rows, entry),
+                // The reason why a line was refused may quote it.
+                None => in_words(value, |text| self.without_name(text, self.without(text))).into(),
+            },
             _ => in_words(value, |text| self.without(text)).into(),
         }
     }
@@ -442,6 +444,37 @@ impl<'a> Traces<'a> {
         row.attempts.retain(|one| !self.has_number(one.number));
         let is_changed = row.attempts.len() != attempts;
         self.without_texts(value, is_changed.then(|| encode_row(&row)))
+    }
+
+    /// An import's change of the person goes. One that overwrote the person with somebody else can no longer be undone.
+    /// That is read from the history, which is searched later.
+    fn in_journal(&self, rows: &(impl RowsRead + ?Sized), mut entry: JournalEntry) -> Trace {
+        let is_their_dnc = matches!(&entry.change, ImportedChange::Dnc(number, _) if self.has_ever(&number.to_string()));
+        if is_their_dnc || self.person.is_customer(entry.change.customer()) {
+            return Trace::Goes;
+        }
+        let is_theirs = match entry.change.replaced_content(rows, self.tenant) {
+            Some(Versioned::Customer(old)) => {
+                old.numbers.iter().any(|number| self.has_number(*number))
+                    || emails(&old)
+                        .iter()
+                        .any(|address| self.person.emails.contains(address))
+            }
+            Some(Versioned::Record(old)) => self.person.is_customer(old.customer.as_ref()),
+            Some(Versioned::Case(_)) | None => false,
+        };
+        match &mut entry.change {
+            ImportedChange::Customer(_, version) | ImportedChange::Record(.., version)
+                if is_theirs =>
+            {
+                (version.replaced, entry.spared) = (None, Some(SpareReason::Erased));
+                Trace::Becomes(encode_row(&entry))
+            }
+            ImportedChange::Contact(_) => self.without_texts(&encode_row(&entry), None),
+            ImportedChange::Customer(..) | ImportedChange::Record(..) | ImportedChange::Dnc(..) => {
+                Trace::Stays
+            }
+        }
     }
 
     /// Former versions of things that belong to others now.

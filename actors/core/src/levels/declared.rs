@@ -6,6 +6,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AccountRow.is_rewound", 3),
     ("CallArrived.received_at", 3),
     ("CallRow.unconfirmed_since", 3),
+    ("ImportRow.run", 3),
     ("MetaRow.restore_hold", 3),
 ];
 
@@ -106,6 +107,10 @@ variants! {
     crate::crm::history::WrittenBy as WrittenBy { 1: Exchange Token Import Crm; }
     crate::crm::interaction::Channel as Channel { 1: Call Message Callback Campaign; 2: Digital; }
     crate::crm::interaction::Direction as Direction { 1: In Out; }
+    crate::crm::journal::ImportedChange as ImportedChange { 3: Customer Record Contact Dnc; }
+    crate::crm::journal::SpareReason as SpareReason {
+        3: Edited InUse Merged Deleted HistoryExpired Erased Confirmed;
+    }
     crate::crm::segmentation::OfferResult as OfferResult { 1: Taken Declined; }
     crate::crm::segmentation::SortStep as SortStep { 1: Begin Portion; }
     crate::crm::segmentation::Worth as Worth { 1: Number Text Day Yes; }
@@ -262,6 +267,7 @@ variants! {
     crate::state::command::CrmChange as CrmChange {
         1: Put Delete Import Attach Copy Card Written PutRecord DeleteRecord Case DeleteCase EndTalk
            Sort Task Erase EraseOn Draft CallFor Meet Merge Lead FaqOpened Confirm;
+        3: ImportWithDnc UndoImport;
     }
     crate::state::command::LegAction as LegAction { 2: Answer Hold Resume Hangup; }
     crate::state::command::MessageChange as MessageChange { 1: Remove Heard PassOn Mailed; }
@@ -281,6 +287,7 @@ variants! {
         1: Done Call CallRefused Registered Site Refused Customer Import More Token AdminRenewed
            Phones PhoneSettings Record Case Task Erasure;
         2: Conversation Review;
+        3: UndoStarted;
     }
     crate::state::command::TaskChange as TaskChange {
         1: Next Add List Drop Again Pause OptOut OptIn;
@@ -292,7 +299,7 @@ variants! {
            Subscription Minute Ban Case CasesOf Merge;
         2: DurationWarning Duration Outage Fax Loans Conversation ConversationRouting
            ConversationRetention EmailIndex SmsParts;
-        3: TaskSweep;
+        3: TaskSweep ImportUndo;
     }
     crate::statistics::tally::Fact as Fact {
         1: Entered Answered Abandoned Overflowed CallbackTaken NodeLost Offered Missed Transferred

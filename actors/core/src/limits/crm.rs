@@ -109,3 +109,24 @@ pub const FAQS_LOOKED: usize = 8;
 
 /// Contacts removed by one command that removes a customer; the next command removes more.
 pub const INTERACTIONS_REMOVED: usize = 1_000;
+
+/// How long an import can be undone, ms. Then its journal is deleted.
+pub const IMPORT_UNDO_MS: u64 = 30 * DAY_MS;
+
+/// An interrupted import that restarts within this time continues its run, ms. Later, it begins another.
+pub const IMPORT_RETRY_MS: u64 = 3_600_000;
+
+/// Changes that one tick reverts while calls are live, whose commands wait for it.
+pub const UNDO_ROWS: u64 = 100;
+
+/// The same without calls.
+pub const UNDO_IDLE_ROWS: u64 = 500;
+
+/// The interval of those ticks, ms.
+pub const UNDO_PAUSE_MS: u64 = 25;
+
+/// How often an undo checks whether pending erasures have finished, ms.
+pub const UNDO_ERASURE_WAIT_MS: u64 = 1_000;
+
+/// Entries of an expired journal that one tick deletes; the next tick deletes more.
+pub const JOURNAL_PRUNED_PER_TICK: u64 = 1_024;

@@ -112,6 +112,7 @@ pub const EVENT_TYPES: &[(&str, &str, &str)] = &[
     ("customer.created", "a customer was created", "#version crm"),
     ("customer.deleted", "the customer was deleted", ""),
     ("customer.import", "an import or CRM sync progressed", "#rows #created #updated #rejected state"),
+    ("customer.import_undone", "an import was undone", "#removed #restored #dnc_removed #spared"),
     ("customer.merged", "the customer was merged into another", "customer #version"),
     ("customer.sorted", "the customer's segments changed", "segments tier offer"),
     ("extension.forwarding", "forwarding or DND changed", "always busy no_answer unreachable #do_not_disturb"),

@@ -244,6 +244,13 @@ pub struct OptOut {
     pub call: Option<CallId>,
 }
 
+impl OptOut {
+    /// True while only one import has asked for it, so that an undo would remove it. Never before feature level 3.
+    pub fn is_from_import(&self) -> bool {
+        matches!(self.by, WrittenBy::Import(_))
+    }
+}
+
 /// The task for which a call is made, as the call and its record keep it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallTask {

@@ -485,6 +485,10 @@ pub enum CrmChange {
     },
     /// Takes in the next rows of a file.
     Import(ImportBatch),
+    /// The same, and adds these numbers to the global DNC list on behalf of the import.
+    ImportWithDnc(Box<ImportBatch>, Vec<E164>),
+    /// Starts to undo a run of an import.
+    UndoImport(crate::ids::ImportRunId),
     /// Says which customer a live call is with.
     Attach {
         /// The call.
@@ -727,6 +731,11 @@ pub enum Reply {
     },
     /// How far the import has come.
     Import(ImportRow),
+    /// An import is being undone.
+    UndoStarted {
+        /// The log index from which its run shows that.
+        index: u64,
+    },
     /// Done as far as one command goes; propose it again for the rest.
     More,
     /// The access token was made.

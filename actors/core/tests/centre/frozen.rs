@@ -23,6 +23,7 @@ use strowger_core::conversation::{
     AccountRow, AttachmentRow, Content as Body, ConversationRow, Message, MessageId,
 };
 use strowger_core::crm::case_sum::CaseSumRow;
+use strowger_core::crm::journal::{ImportRun, JournalEntry};
 use strowger_core::crm::segmentation::{SortingRow, StandingCounts};
 use strowger_core::crm::{
     Case, Customer, ErasureRow, ImportRow, Interaction, MergedRow, Owed, Record, Reject, Version,
@@ -136,7 +137,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::Cdr => rows!(CdrRow),
         Table::Customer => rows!(Customer),
         Table::Interaction => rows!(Interaction),
-        Table::CustomerImport => rows!(ImportRow, Reject),
+        Table::CustomerImport => rows!(ImportRow, Reject, ImportRun, JournalEntry),
         Table::Owed => rows!(Owed),
         Table::Record => rows!(Record),
         Table::Case => rows!(Case),

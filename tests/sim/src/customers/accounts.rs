@@ -105,7 +105,6 @@ pub fn is_for_a_call(key: &[u8]) -> bool {
         | Deadline::EmailIndex(_)
         | Deadline::SmsParts(_)
         | Deadline::ImportUndo(..)
-        | Deadline::TaskSweep
         | Deadline::Merge(..) => false,
     })
 }

@@ -276,6 +276,7 @@ fn timescale(deadline: &Deadline) -> Timescale {
         | Deadline::Minute(_)
         | Deadline::CasesOf(..)
         | Deadline::Merge(..)
+        | Deadline::ImportUndo(..)
         | Deadline::DurationWarning(..)
         | Deadline::Duration(..)
         | Deadline::Loans

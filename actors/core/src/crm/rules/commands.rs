@@ -22,7 +22,11 @@ impl State {
                 self.put_customer(rows, tenant, profile, expected)
             }
             CrmChange::Delete { customer } => self.delete_customer(rows, tenant, &customer),
-            CrmChange::Import(batch) => self.import(rows, tenant, batch),
+            CrmChange::Import(batch) => self.import(rows, tenant, batch).map(Reply::Import),
+            CrmChange::ImportWithDnc(batch, numbers) => {
+                self.import_with_dnc(rows, tenant, *batch, numbers)
+            }
+            CrmChange::UndoImport(run) => self.undo_import(rows, tenant, run),
             CrmChange::Attach { call, customer } => {
                 self.attach_customer(rows, tenant, call, customer)
             }

@@ -11,6 +11,7 @@ use crate::call::data::failed_verification;
 use crate::crm::customer::index_rows;
 pub use crate::crm::customer::{customers_with, read_customer};
 use crate::crm::from_file::FileColumns;
+use crate::crm::journal::{self, ImportedChange, ImportedContact};
 use crate::crm::merge::{keep_numbers, present_id, read_merged};
 use crate::crm::rules::segmentation::{Order, Sorting};
 use crate::crm::{
@@ -181,6 +182,19 @@ impl State {
         {
             return Ok(Reply::More);
         }
+        self.remove_customer_row(rows, tenant, &known);
+        self.event("customer.deleted", id, []);
+        Ok(Reply::Done)
+    }
+
+    /// Removes a customer to whom nothing belongs any more, with the history and the index rows.
+    pub(crate) fn remove_customer_row(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        known: &Customer,
+    ) {
+        let id = &known.profile.id;
         self.forget_versions(rows, tenant, &HistoryOf::Customer(id.clone()));
         let mut writer = self.writer(rows);
         writer.delete(Table::Customer, &keys::customer(tenant, id));
@@ -188,10 +202,8 @@ impl State {
             writer.delete(table, &key);
         }
         self.index_emails(rows, tenant, Some(&known.profile), None);
-        self.note_standing(rows, Some(&known), None);
+        self.note_standing(rows, Some(known), None);
         self.forget_unreached(tenant, id);
-        self.event("customer.deleted", id, []);
-        Ok(Reply::Done)
     }
 
     /// Makes a customer of somebody in a live call of whom nothing was known.
@@ -267,7 +279,7 @@ impl State {
         rows: &mut dyn Rows,
         tenant: &TenantId,
         batch: ImportBatch,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<ImportRow, Refusal> {
         if !is_valid(&batch) {
             return Err(Refusal::Conflict("the batch is not a valid one".to_owned()));
         }
@@ -295,7 +307,7 @@ impl State {
         let end = batch.offset.saturating_add(batch.count);
         if end <= progress.next && (batch.count > 0 || progress.ended_at.is_some()) {
             // The batch came again: it was taken in already.
-            return Ok(Reply::Import(progress));
+            return Ok(progress);
         }
         if batch.offset != progress.next {
             let next = progress.next;
@@ -321,7 +333,7 @@ impl State {
             ("state", if is_last { "ended" } else { "running" }.into()),
         ];
         self.event("customer.import", &progress.id, fields);
-        Ok(Reply::Import(progress))
+        Ok(progress)
     }
 
     /// Writes the rows of an import, and counts what became of them. The rules by which customers are sorted are worked
@@ -334,6 +346,9 @@ impl State {
         progress: &mut ImportRow,
     ) {
         self.batch.touched.by_import = true;
+        // The next run of a CRM sync would repeat whatever was undone.
+        let is_journalled = self.has_level(3) && !CopyName::is_import(&progress.id);
+        self.batch.imported = is_journalled.then(Vec::new);
         let by = || WrittenBy::Import(progress.id.clone());
         let file = FileColumns {
             names: &batch.columns,
@@ -370,6 +385,8 @@ impl State {
                 None => orphans += 1,
             }
         }
+        let changes = self.batch.imported.take().unwrap_or_default();
+        self.append_to_journal(rows, progress, changes);
         progress.unchanged += batch.unchanged;
         progress.rejected += orphans;
         for taken in done {
@@ -415,6 +432,16 @@ impl State {
         }
         writer.put(Table::Interaction, &key_at(contact.at), &contact);
         let before = customer.last_contact_at;
+        self.note_imported(|| {
+            ImportedChange::Contact(ImportedContact {
+                customer: id.clone(),
+                id: contact.id,
+                at: contact.at,
+                digest: journal::digest(&contact, contact.at),
+                replaced: known.clone().map(Box::new),
+                last_contact_at: before,
+            })
+        });
         // The time that the last contact had may just have been corrected.
         let kept = before.filter(|at| Some(*at) != past.moved_from);
         let newest = rows.scan(Table::Interaction, &keys::timeline(tenant, &id), None, 1);
@@ -485,7 +512,7 @@ impl State {
         }
     }
 
-    fn forget_rejects(&mut self, rows: &mut dyn Rows, tenant: &TenantId, import: &str) {
+    pub(crate) fn forget_rejects(&mut self, rows: &mut dyn Rows, tenant: &TenantId, import: &str) {
         let most = usize::try_from(limits::IMPORT_REJECTS).unwrap_or(usize::MAX);
         let prefix = keys::rejects(tenant, import);
         let page = rows.scan(Table::CustomerImport, &prefix, None, most);
@@ -589,7 +616,7 @@ impl State {
     }
 
     /// The same for one of many customers, who are all sorted by these rules.
-    fn write_sorted(
+    pub(crate) fn write_sorted(
         &mut self,
         rows: &mut dyn Rows,
         sorting: Option<&Sorting<'_>>,
@@ -654,6 +681,7 @@ impl State {
             Some(&customer.profile),
         );
         self.note_standing(rows, known, Some(&customer));
+        self.note_imported(|| ImportedChange::of_customer(known, &customer));
         match known {
             Some(_) => Taken::Updated,
             None => Taken::Created,

@@ -8,6 +8,7 @@
 use super::customers::Taken;
 use crate::crm::customer::read_customer;
 use crate::crm::from_file::{FileColumns, Hashes};
+use crate::crm::journal::ImportedChange;
 use crate::crm::lead::list_row;
 use crate::crm::merge::present_id;
 use crate::crm::record::read_record;
@@ -118,7 +119,7 @@ impl State {
         page.len() == most
     }
 
-    fn remove_record(&mut self, rows: &mut dyn Rows, record: &Record) {
+    pub(crate) fn remove_record(&mut self, rows: &mut dyn Rows, record: &Record) {
         let (tenant, content) = (&record.tenant, &record.content);
         let of = HistoryOf::Record(content.kind.clone(), content.id.clone());
         self.forget_versions(rows, tenant, &of);
@@ -199,6 +200,7 @@ impl State {
             writer.put_bytes(Table::RecordByCustomer, key, Vec::new());
         }
         writer.put(Table::Record, &keys::record(tenant, kind, id), &record);
+        self.note_imported(|| ImportedChange::of_record(known, &record));
         let before = known.and_then(|known| known.content.customer.as_ref());
         for owner in before.into_iter().chain(&record.content.customer) {
             self.touch(tenant, owner);

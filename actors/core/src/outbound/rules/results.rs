@@ -283,7 +283,9 @@ impl State {
         (why, call): (String, Option<CallId>),
     ) {
         let key = keys::dnc_entry(tenant, client, number);
-        if rows.get(Table::OptOut, &key).is_none() {
+        let known = self.writer(rows).read::<OptOut>(Table::OptOut, &key);
+        // An import's entry is replaced, so that undoing the import leaves this request in force.
+        if known.is_none_or(|entry| entry.is_from_import()) {
             let row = OptOut {
                 client: client.cloned(),
                 tenant: tenant.clone(),

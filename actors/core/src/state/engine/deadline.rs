@@ -77,6 +77,8 @@ pub enum Deadline {
     EmailIndex(TenantId),
     /// The parts of a concatenated SMS may expire.
     SmsParts(u64),
+    /// The undo of an import continues.
+    ImportUndo(TenantId, crate::ids::ImportRunId),
 }
 
 impl State {
@@ -124,6 +126,7 @@ impl State {
             | Deadline::Case(..)
             | Deadline::CasesOf(..)
             | Deadline::Merge(..)
+            | Deadline::ImportUndo(..)
             | Deadline::Ban(..) => false,
             Deadline::Minute(leg) => !self.bills.contains_key(leg),
             Deadline::DurationWarning(call, leg) | Deadline::Duration(call, leg) => {

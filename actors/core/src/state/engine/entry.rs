@@ -21,7 +21,7 @@ impl State {
     /// Writes what the entry touched and returns the wake-ups.
     pub(crate) fn flush(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
         let old = if self.batch.prune {
-            let has_backlog = self.sweep_clients(rows);
+            let has_backlog = self.sweep_clients(rows) | self.expire_journals(rows);
             self.find_old(rows, has_backlog)
         } else {
             Old::default()

@@ -645,6 +645,7 @@ impl State {
         self.follow_tasks(rows);
         self.look_at_cases(rows);
         self.merge_on(rows);
+        self.continue_undos(rows);
         self.dispatch_faxes(rows);
         self.finish_conversations(rows);
         // After everything by which customers are sorted.
@@ -871,6 +872,7 @@ impl State {
             Deadline::Registration(tenant, extension) => {
                 self.registration_due(&(tenant, extension));
             }
+            Deadline::ImportUndo(tenant, run) => self.batch.undos.push((tenant, run)),
             Deadline::Loans => self.expire_loans(),
             Deadline::Conversation(id) => self.batch.conversations.review.extend([id]),
             Deadline::SmsParts(id) => self.expire_sms_parts(id),

@@ -145,6 +145,10 @@ pub(crate) struct Batch {
     pub(crate) silent: Vec<CallId>,
     /// Customers who were merged, and of whom something still has to go over.
     pub(crate) merges: BTreeSet<Of<CustomerId>>,
+    /// The changes of the import batch being applied, if it is journalled.
+    pub(crate) imported: Option<Vec<crate::crm::journal::ImportedChange>>,
+    /// Undos whose next batch is due.
+    pub(crate) undos: Vec<Of<crate::ids::ImportRunId>>,
     /// Calls for which tasks are wanted, or in which customers want no more calls.
     pub(crate) tasks: crate::outbound::rules::call_list::Noted,
     /// Rows of this entry have spoken of somebody who is erased: what they said is to leave the disks.
@@ -245,7 +249,10 @@ pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
         Table::History => reads::<crate::crm::Version>(value),
         Table::Interaction => reads::<crate::crm::Interaction>(value),
         Table::CustomerImport => {
-            reads::<crate::crm::ImportRow>(value) || reads::<crate::crm::Reject>(value)
+            reads::<crate::crm::ImportRow>(value)
+                || reads::<crate::crm::Reject>(value)
+                || reads::<crate::crm::journal::JournalEntry>(value)
+                || reads::<crate::crm::journal::ImportRun>(value)
         }
         Table::Owed => reads::<crate::crm::Owed>(value),
         Table::Interval => reads::<Tally>(value),

@@ -1,0 +1,102 @@
+//! Appends to the undo journal of an import, and deletes journals for their age.
+
+use crate::crm::journal::{ImportRun, ImportedChange, JournalEntry};
+use crate::crm::{ImportRow, keys};
+use crate::ids::{ImportRunId, TenantId};
+use crate::limits;
+use crate::ports::{Rows, Table};
+use crate::state::{State, decode_row};
+
+impl State {
+    /// Notes a change, if a batch of an import is being journalled.
+    pub(crate) fn note_imported(&mut self, change: impl FnOnce() -> ImportedChange) {
+        if let Some(changes) = &mut self.batch.imported {
+            changes.push(change());
+        }
+    }
+
+    /// Writes these changes to the journal. The first ones begin a run, which `progress` then names.
+    pub(crate) fn append_to_journal(
+        &mut self,
+        rows: &mut dyn Rows,
+        progress: &mut ImportRow,
+        changes: Vec<ImportedChange>,
+    ) {
+        if changes.is_empty() {
+            return;
+        }
+        let tenant = &progress.tenant;
+        let known = progress
+            .run
+            .and_then(|id| ImportRun::read(rows, tenant, id));
+        let mut run = known
+            .filter(|run| run.undo.is_none())
+            .unwrap_or_else(|| ImportRun {
+                id: ImportRunId(self.mint()),
+                import: progress.id.clone(),
+                by: self.batch.author.clone().unwrap_or_default(),
+                began_at: self.meta.now,
+                ..ImportRun::default()
+            });
+        let mut writer = self.writer(rows);
+        for change in changes {
+            run.changed.add(&change);
+            let key = keys::journal_entry(tenant, run.id, run.entries);
+            writer.put(
+                Table::CustomerImport,
+                &key,
+                &JournalEntry {
+                    change,
+                    spared: None,
+                },
+            );
+            run.entries += 1;
+        }
+        writer.put(
+            Table::CustomerImport,
+            &keys::import_run(tenant, run.id),
+            &run,
+        );
+        progress.run = Some(run.id);
+    }
+
+    /// Deletes a batch of each tenant's oldest expired journal. True if more may be left.
+    pub(crate) fn expire_journals(&mut self, rows: &mut dyn Rows) -> bool {
+        let tenants: Vec<TenantId> = self.sites.keys().cloned().collect();
+        let mut has_backlog = false;
+        for tenant in tenants {
+            let page = rows.scan(
+                Table::CustomerImport,
+                &keys::import_runs(&tenant),
+                None,
+                limits::IMPORTS_KEPT,
+            );
+            let mut runs = page
+                .iter()
+                .filter_map(|(_, row)| decode_row::<ImportRun>(row));
+            let is_old = |run: &ImportRun| {
+                run.is_expired
+                    || (self.retention_age(Some(run.id.0), run.began_at) > limits::IMPORT_UNDO_MS
+                        && !run.is_undoing())
+            };
+            let Some(mut run) = runs.find(is_old) else {
+                continue;
+            };
+            let mut writer = self.writer(rows);
+            let kept = run.entries.saturating_sub(limits::JOURNAL_PRUNED_PER_TICK);
+            for seq in kept..run.entries {
+                writer.delete(
+                    Table::CustomerImport,
+                    &keys::journal_entry(&tenant, run.id, seq),
+                );
+            }
+            (run.entries, run.is_expired, has_backlog) = (kept, true, true);
+            let key = keys::import_run(&tenant, run.id);
+            match kept {
+                0 => writer.delete(Table::CustomerImport, &key),
+                _ => writer.put(Table::CustomerImport, &key, &run),
+            }
+        }
+        has_backlog
+    }
+}

@@ -1,0 +1,341 @@
+//! Undoes an import from its journal. A deadline drives the batches, so the undo continues under any leader.
+//!
+//! An undo only changes or deletes rows that exist, and waits for pending erasures. It therefore resurrects nobody.
+
+use std::collections::BTreeSet;
+
+use crate::crm::case::{CaseList, Search, find_cases};
+use crate::crm::customer::read_customer;
+use crate::crm::journal::{
+    ImportRun, ImportedChange, ImportedContact, ImportedVersion, JournalEntry, SpareReason, digest,
+};
+use crate::crm::merge::{former_of, present_id, read_merged};
+use crate::crm::record::read_record;
+use crate::crm::rules::segmentation::{Order, Sorting};
+use crate::crm::{Customer, ImportRow, Interaction, Record, Versioned, WrittenBy, keys};
+use crate::ids::{CustomerId, ImportRunId, TenantId};
+use crate::limits;
+use crate::operations::event::Value;
+use crate::outbound::task::{Task, keys as task_keys, read_opt_out, tasks_at};
+use crate::ports::{Rows, Table};
+use crate::state::command::{Refusal, Reply};
+use crate::state::{Deadline, State, decode_row};
+
+/// What the entries of one batch share.
+struct UndoBatch<'b> {
+    tenant: &'b TenantId,
+    sorting: Option<Sorting<'b>>,
+    by: WrittenBy,
+    /// Customers with a live call, an open conversation or a callback.
+    in_contact: BTreeSet<CustomerId>,
+}
+
+impl State {
+    /// Starts an undo. Repeating it retries the spared rows.
+    pub(crate) fn undo_import(
+        &mut self,
+        rows: &mut dyn Rows,
+        tenant: &TenantId,
+        id: ImportRunId,
+    ) -> Result<Reply, Refusal> {
+        let run = ImportRun::read(rows, tenant, id);
+        let mut run = run.ok_or_else(|| Refusal::NotFound(id.to_string()))?;
+        if run
+            .undo
+            .is_none_or(|undo| undo.remaining == 0 && undo.spared > 0)
+        {
+            let undo = run.undo.get_or_insert_default();
+            (undo.remaining, undo.spared) = (run.entries, 0);
+        }
+        let mut writer = self.writer(rows);
+        writer.put(Table::CustomerImport, &keys::import_run(tenant, id), &run);
+        // Further batches are then refused, and `--resume` starts from the first row.
+        let key = keys::import(tenant, &run.import);
+        if writer
+            .read::<ImportRow>(Table::CustomerImport, &key)
+            .is_some_and(|row| row.run == Some(id))
+        {
+            writer.delete(Table::CustomerImport, &key);
+            self.forget_rejects(rows, tenant, &run.import);
+        }
+        let deadline = Deadline::ImportUndo(tenant.clone(), id);
+        if run.is_undoing()
+            && !self
+                .deadlines
+                .iter()
+                .any(|(_, pending)| *pending == deadline)
+        {
+            self.at(self.meta.now, deadline);
+        }
+        Ok(Reply::UndoStarted {
+            index: self.meta.index,
+        })
+    }
+
+    /// Runs a batch of each undo whose deadline has passed.
+    pub(crate) fn continue_undos(&mut self, rows: &mut dyn Rows) {
+        for (tenant, id) in std::mem::take(&mut self.batch.undos) {
+            let Some(mut run) = ImportRun::read(rows, &tenant, id).filter(ImportRun::is_undoing)
+            else {
+                continue;
+            };
+            let mut pause_ms = limits::UNDO_ERASURE_WAIT_MS;
+            if self.erasures.values().all(|row| row.person.is_none()) {
+                self.undo_batch(rows, &tenant, &mut run);
+                pause_ms = limits::UNDO_PAUSE_MS;
+            }
+            if run.is_undoing() {
+                self.at(
+                    self.meta.now.plus(pause_ms),
+                    Deadline::ImportUndo(tenant, id),
+                );
+            }
+        }
+    }
+
+    fn undo_batch(&mut self, rows: &mut dyn Rows, tenant: &TenantId, run: &mut ImportRun) {
+        // Like the import, it emits no event per customer.
+        self.batch.touched.by_import = true;
+        let calls = self.calls.values().map(|row| &row.customer);
+        let conversations = self.conversations.values().map(|row| &row.customer);
+        let callbacks = self.callbacks.values().map(|row| &row.customer);
+        let in_contact = calls
+            .chain(conversations)
+            .chain(callbacks)
+            .flatten()
+            .cloned()
+            .collect();
+        let order = self.order(rows, tenant);
+        let batch = UndoBatch {
+            tenant,
+            sorting: order.as_ref().map(Order::sorting),
+            by: WrittenBy::Import(format!("{} (undo)", run.import)),
+            in_contact,
+        };
+        let size = match self.calls.is_empty() {
+            true => limits::UNDO_IDLE_ROWS,
+            false => limits::UNDO_ROWS,
+        };
+        let mut undo = run.undo.unwrap_or_default();
+        let rest = undo.remaining.saturating_sub(size);
+        for seq in (rest..undo.remaining).rev() {
+            let key = keys::journal_entry(tenant, run.id, seq);
+            let Some(mut entry) = self
+                .writer(rows)
+                .read::<JournalEntry>(Table::CustomerImport, &key)
+            else {
+                continue;
+            };
+            if entry.spared != Some(SpareReason::Erased) {
+                entry.spared = self.revert_change(rows, &batch, &entry.change).err();
+            }
+            if entry.spared.is_some() {
+                undo.spared += 1;
+                self.writer(rows).put(Table::CustomerImport, &key, &entry);
+            } else {
+                undo.reverted.add(&entry.change);
+                self.writer(rows).delete(Table::CustomerImport, &key);
+            }
+        }
+        undo.remaining = rest;
+        run.undo = Some(undo);
+        self.writer(rows).put(
+            Table::CustomerImport,
+            &keys::import_run(tenant, run.id),
+            &*run,
+        );
+        if rest == 0 {
+            let fields = [
+                ("removed", Value::from(undo.reverted.created)),
+                ("restored", undo.reverted.updated.into()),
+                ("dnc_removed", undo.reverted.dnc.into()),
+                ("spared", undo.spared.into()),
+            ];
+            self.event("customer.import_undone", run.id, fields);
+        }
+    }
+
+    /// A created row that is already gone counts as reverted.
+    fn revert_change(
+        &mut self,
+        rows: &mut dyn Rows,
+        batch: &UndoBatch<'_>,
+        change: &ImportedChange,
+    ) -> Result<(), SpareReason> {
+        let tenant = batch.tenant;
+        let old = change.replaced_content(rows, tenant);
+        match change {
+            ImportedChange::Customer(id, version) => match read_customer(rows, tenant, id) {
+                Some(row) => self.revert_customer(rows, batch, &row, (version, old)),
+                None if read_merged(rows, tenant, id).is_some() => Err(SpareReason::Merged),
+                None if version.replaced.is_some() => Err(SpareReason::Deleted),
+                None => Ok(()),
+            },
+            ImportedChange::Record(kind, id, _, version) => {
+                match read_record(rows, tenant, kind, id) {
+                    Some(row) => self.revert_record(rows, batch, &row, (version, old)),
+                    None if version.replaced.is_some() => Err(SpareReason::Deleted),
+                    None => Ok(()),
+                }
+            }
+            ImportedChange::Contact(contact) => {
+                match read_customer(rows, tenant, &contact.customer) {
+                    Some(row) => self.revert_contact(rows, row, contact),
+                    None if read_merged(rows, tenant, &contact.customer).is_some() => {
+                        Err(SpareReason::Merged)
+                    }
+                    None if contact.replaced.is_some() => Err(SpareReason::Deleted),
+                    None => Ok(()),
+                }
+            }
+            ImportedChange::Dnc(number, at) => match read_opt_out(rows, tenant, *number) {
+                Some(entry) if entry.is_from_import() && entry.at == *at => self
+                    .opt_in(rows, (tenant, None), *number)
+                    .map_err(|_| SpareReason::Deleted),
+                Some(_) => Err(SpareReason::Confirmed),
+                None => Ok(()),
+            },
+        }
+    }
+
+    fn revert_customer(
+        &mut self,
+        rows: &mut dyn Rows,
+        batch: &UndoBatch<'_>,
+        row: &Customer,
+        (version, old): (&ImportedVersion, Option<Versioned>),
+    ) -> Result<(), SpareReason> {
+        let (tenant, id) = (batch.tenant, &row.profile.id);
+        if digest(&row.profile, row.created_at) != version.digest {
+            return Err(SpareReason::Edited);
+        }
+        let Some(replaced) = &version.replaced else {
+            if !former_of(rows, tenant, id).is_empty() {
+                return Err(SpareReason::Merged);
+            }
+            if batch.in_contact.contains(id) || has_dependants(rows, tenant, id) {
+                return Err(SpareReason::InUse);
+            }
+            while self.remove_tasks_of(rows, tenant, id) {}
+            self.remove_customer_row(rows, tenant, row);
+            return Ok(());
+        };
+        let Some(Versioned::Customer(profile)) = old else {
+            return Err(SpareReason::HistoryExpired);
+        };
+        let written = (profile, Some(replaced.copied.clone()));
+        self.write_sorted(
+            rows,
+            batch.sorting.as_ref(),
+            (tenant, Some(row)),
+            written,
+            batch.by.clone(),
+        );
+        if !replaced.confirmed.is_empty()
+            && let Some(mut row) = read_customer(rows, tenant, id)
+        {
+            for (field, confirmation) in replaced.confirmed.clone() {
+                row.confirmed.entry(field).or_insert(confirmation);
+            }
+            self.writer(rows)
+                .put(Table::Customer, &keys::customer(tenant, id), &row);
+            self.touch(tenant, id);
+        }
+        Ok(())
+    }
+
+    fn revert_record(
+        &mut self,
+        rows: &mut dyn Rows,
+        batch: &UndoBatch<'_>,
+        row: &Record,
+        (version, old): (&ImportedVersion, Option<Versioned>),
+    ) -> Result<(), SpareReason> {
+        let tenant = batch.tenant;
+        if digest(&row.content, row.created_at) != version.digest {
+            return Err(SpareReason::Edited);
+        }
+        let Some(replaced) = &version.replaced else {
+            self.remove_record(rows, row);
+            if let Some(customer) = &row.content.customer {
+                self.touch(tenant, customer);
+            }
+            return Ok(());
+        };
+        let Some(Versioned::Record(mut content)) = old else {
+            return Err(SpareReason::HistoryExpired);
+        };
+        content.customer = content.customer.map(|id| present_id(rows, tenant, id));
+        if content
+            .customer
+            .as_ref()
+            .is_some_and(|id| read_customer(rows, tenant, id).is_none())
+        {
+            return Err(SpareReason::Deleted);
+        }
+        self.write_record(
+            rows,
+            tenant,
+            Some(row),
+            content,
+            Some(replaced.copied.clone()),
+            batch.by.clone(),
+        );
+        Ok(())
+    }
+
+    fn revert_contact(
+        &mut self,
+        rows: &mut dyn Rows,
+        mut customer: Customer,
+        contact: &ImportedContact,
+    ) -> Result<(), SpareReason> {
+        let (tenant, id) = (customer.tenant.clone(), &contact.customer);
+        let key_at = |at| keys::interaction(&tenant, id, at, contact.id);
+        let mut writer = self.writer(rows);
+        let stored = writer.read::<Interaction>(Table::Interaction, &key_at(contact.at));
+        if stored.is_none_or(|stored| digest(&stored, stored.at) != contact.digest) {
+            return Err(SpareReason::Edited);
+        }
+        writer.delete(Table::Interaction, &key_at(contact.at));
+        if let Some(old) = contact.replaced.as_deref() {
+            writer.put(Table::Interaction, &key_at(old.at), old);
+        }
+        let newest = rows.scan(Table::Interaction, &keys::timeline(&tenant, id), None, 1);
+        let newest = newest
+            .first()
+            .and_then(|(_, row)| decode_row::<Interaction>(row));
+        if customer.last_contact_at == Some(contact.at) {
+            customer.last_contact_at = contact.last_contact_at;
+        }
+        customer.last_contact_at = customer.last_contact_at.max(newest.map(|row| row.at));
+        self.writer(rows)
+            .put(Table::Customer, &keys::customer(&tenant, id), &customer);
+        self.touch(&tenant, id);
+        Ok(())
+    }
+}
+
+/// True if deleting the customer would delete somebody's work. Untried tasks do not count, because a campaign's rule
+/// lists imported customers at once.
+fn has_dependants(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> bool {
+    let has_any = |table, prefix: Vec<u8>| !rows.scan(table, &prefix, None, 1).is_empty();
+    let cases = Search {
+        lists: vec![CaseList::Customer(id.clone())],
+        most: 1,
+        look_at: usize::MAX,
+        ..Search::default()
+    };
+    let tasks = tasks_at(
+        rows,
+        tenant,
+        (&task_keys::of_customer(tenant, id), None),
+        limits::TASKS_OF_ONE,
+    );
+    let was_tried = |task: &Task| !task.attempts.is_empty() || task.response.message.is_some();
+    has_any(Table::Interaction, keys::timeline(tenant, id))
+        || has_any(Table::RecordByCustomer, keys::all_of_customer(tenant, id))
+        || !find_cases(rows, tenant, &cases, |_| true).cases.is_empty()
+        || tasks.len() == limits::TASKS_OF_ONE
+        || tasks.iter().any(was_tried)
+}
