@@ -116,9 +116,7 @@ impl Session {
         let state = self.context.state.read();
         Some(
             state
-                .accounts
-                .get(&(self.tenant.clone(), self.id.clone()))?
-                .next_due?
+                .next_claim_at(&(self.tenant.clone(), self.id.clone()))?
                 .0,
         )
     }

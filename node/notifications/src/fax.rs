@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use strowger_core::conversation::{MessageId, read};
 use strowger_core::fax::{FaxChange, FaxMailRow};
+use strowger_core::operations::restore_hold::HeldWork;
+use strowger_core::state::State;
 use strowger_core::state::command::Command;
 use strowger_delivery::email::{Enclosed, Letter, Way};
 use strowger_platform::alarms::Severity;
@@ -29,10 +31,10 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
         backoff.retain(|id, _| leads() && context.state.read().fax_mail.contains_key(id));
         if backoff.is_empty() {
             context.conditions.clear(code::FAX_MAIL, ALARM);
-            context.until(|state| !state.fax_mail.is_empty()).await;
+            context.until(|state| due(state).next().is_some()).await;
         }
         tokio::time::sleep(limits::MAIL_LOOK).await;
-        let pending: Vec<FaxMailRow> = context.state.read().fax_mail.values().cloned().collect();
+        let pending: Vec<FaxMailRow> = due(&context.state.read()).cloned().collect();
         for fax in pending {
             let (failures, next) = backoff
                 .get(&fax.id.0)
@@ -40,6 +42,8 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
                 .unwrap_or((0, Instant::now()));
             if next <= Instant::now()
                 && leads()
+                // A hold may have been applied since the list was read.
+                && due(&context.state.read()).any(|row| row.id == fax.id)
                 && let Err(error) = deliver(&context, way.as_ref(), &fax).await
             {
                 let what = format!(
@@ -55,6 +59,15 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<Mail>) {
             }
         }
     }
+}
+
+/// The faxes to mail, without those that a restore holds.
+fn due(state: &State) -> impl Iterator<Item = &FaxMailRow> {
+    let hold = &state.meta.restore_hold;
+    state
+        .fax_mail
+        .values()
+        .filter(move |row| !hold.covers(&HeldWork::Notifications, row.id.index()))
 }
 
 /// A deleted fax, or one whose line has no `email` any more, is just taken off the list.

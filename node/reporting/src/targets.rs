@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_core::limits::DAY_MS;
+use strowger_core::operations::restore_hold::HeldWork;
 use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::state::command::Command;
@@ -175,6 +176,14 @@ async fn notify(context: &NodeContext, site: &Site, way: Option<&Way>) -> Result
 }
 
 fn notices(state: &State, site: &Site) -> Vec<Notice> {
+    if state
+        .meta
+        .restore_hold
+        .work
+        .contains(&HeldWork::Notifications)
+    {
+        return Vec::new();
+    }
     let breaches = state
         .targets
         .values()

@@ -12,6 +12,7 @@ use async_imap::{Authenticator, Client};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use rustls_pki_types::ServerName;
+use strowger_core::time::TimeMs;
 use strowger_platform::http_client::tls_config;
 use strowger_platform::mail_server::{Encryption, Endpoint};
 use tokio::net::TcpStream;
@@ -42,6 +43,7 @@ struct Fetched {
     uid: u32,
     size: Option<u32>,
     is_seen: bool,
+    arrived_at: Option<TimeMs>,
     body: Option<Vec<u8>>,
 }
 
@@ -56,10 +58,19 @@ enum Reply {
 /// The messages after some UID.
 #[derive(Default)]
 pub(super) struct Listing {
-    /// The size of the first wanted ones, by UID.
-    pub sizes: BTreeMap<u32, u32>,
+    /// The first wanted ones, by UID.
+    pub messages: BTreeMap<u32, Listed>,
     /// The highest UID, wanted or not.
     pub highest: u32,
+}
+
+/// A message before its download.
+#[derive(Clone, Copy)]
+pub(super) struct Listed {
+    pub size: u32,
+    pub is_seen: bool,
+    /// Its `INTERNALDATE`.
+    pub arrived_at: Option<TimeMs>,
 }
 
 struct Xoauth2(String);
@@ -117,7 +128,7 @@ impl Imap {
         self.has_news = false;
         let tag = self
             .send(&format!(
-                "UID FETCH {}:* (UID FLAGS RFC822.SIZE)",
+                "UID FETCH {}:* (UID FLAGS INTERNALDATE RFC822.SIZE)",
                 last.saturating_add(1)
             ))
             .await?;
@@ -129,14 +140,22 @@ impl Imap {
                     uid,
                     size: Some(size),
                     is_seen,
+                    arrived_at,
                     ..
                 }) if uid > last => {
                     listing.highest = listing.highest.max(uid);
                     if uid > baseline || !is_seen {
-                        listing.sizes.insert(uid, size);
+                        listing.messages.insert(
+                            uid,
+                            Listed {
+                                size,
+                                is_seen,
+                                arrived_at,
+                            },
+                        );
                     }
-                    if listing.sizes.len() > limits::LISTED_MESSAGES {
-                        listing.sizes.pop_last();
+                    if listing.messages.len() > limits::LISTED_MESSAGES {
+                        listing.messages.pop_last();
                     }
                 }
                 Reply::Done(result) => return result.map(|()| listing),
@@ -265,6 +284,7 @@ impl Fetched {
             match item {
                 AttributeValue::Uid(uid) => fetched.uid = *uid,
                 AttributeValue::Rfc822Size(size) => fetched.size = Some(*size),
+                AttributeValue::InternalDate(text) => fetched.arrived_at = internal_date(text),
                 AttributeValue::Flags(flags) => {
                     fetched.is_seen = flags.iter().any(|flag| flag.eq_ignore_ascii_case("\\Seen"))
                 }
@@ -276,6 +296,12 @@ impl Fetched {
         }
         fetched
     }
+}
+
+/// Parses the `date-time` of RFC 3501.
+fn internal_date(text: &str) -> Option<TimeMs> {
+    let at = jiff::Timestamp::strptime("%d-%b-%Y %H:%M:%S %z", text.trim()).ok()?;
+    u64::try_from(at.as_millisecond()).ok().map(TimeMs)
 }
 
 /// Connects, and reads the greeting.

@@ -11,6 +11,7 @@ use strowger_service::conversations;
 
 use super::automatic::{Origin, Report};
 use super::parse::{self, Email};
+use super::replay::{self, Novelty};
 use super::{mime, thread};
 use crate::attachment::File;
 use crate::connector::{Session, blocking, reason};
@@ -22,6 +23,7 @@ pub(super) async fn import(
     session: &Session,
     raw: Vec<u8>,
     cursor: &str,
+    novelty: Novelty,
 ) -> Result<Option<(Vec<u8>, String)>, String> {
     let raw = Arc::new(raw);
     let shared = Arc::clone(&raw);
@@ -62,7 +64,10 @@ pub(super) async fn import(
         &message.from.address,
     );
     match inbound::store(context, message, files).await {
-        Ok(reply) if origin == Origin::Person && !is_own => {
+        Ok(reply) if novelty == Novelty::Read && !reply.duplicate => {
+            replay::warn_agent(session, reply.message).await
+        }
+        Ok(reply) if novelty == Novelty::New && origin == Origin::Person && !is_own => {
             auto_reply(session, reply.message, previous).await
         }
         Ok(_) => {}

@@ -6,8 +6,9 @@ use std::fmt;
 use parking_lot::Mutex;
 use strowger_service::conversations;
 
-use super::imap::Imap;
+use super::imap::{Imap, Listed};
 use super::import;
+use super::replay::{ErasedSenders, Novelty};
 use crate::connector::{Connector, Session, reason, within};
 use crate::limits;
 
@@ -25,6 +26,8 @@ struct Cursor {
     baseline: u32,
     /// The last UID that was handled.
     last: u32,
+    /// The highest UID when the account resumed after a restore. The old cluster may have handled mail up to here.
+    replay_to: u32,
 }
 
 impl Cursor {
@@ -33,14 +36,16 @@ impl Cursor {
             .strip_prefix(folder)?
             .strip_prefix(' ')?
             .split_once(' ')?;
+        let (last, replay_to) = last.split_once(' ').unwrap_or((last, "0"));
         Some(Self {
+            replay_to: replay_to.parse().ok()?,
             folder: folder.to_owned(),
             baseline: baseline.parse().ok()?,
             last: last.parse().ok()?,
         })
     }
 
-    /// Loads the account's cursor, or commits a new one if the UIDs have lost their meaning.
+    /// Loads the account's cursor, or commits a new one if the UIDs have lost their meaning or a restore has rewound it.
     async fn resume(session: &Session, imap: &mut Imap) -> Result<Self, String> {
         let spec = &session.spec.email;
         // Two mailboxes may have the same UIDVALIDITY.
@@ -56,19 +61,23 @@ impl Cursor {
             imap.uid_validity
         );
         let stored = conversations::cursor(&session.context, &session.id);
-        if let Some(cursor) = stored.and_then(|text| Self::parse(&text, &folder)) {
-            return Ok(cursor);
-        }
-        let listing = imap.list(0, u32::MAX).await?;
-        let last = listing
-            .sizes
-            .keys()
-            .next()
-            .map_or(listing.highest, |first| first - 1);
-        let cursor = Self {
-            folder,
-            baseline: listing.highest,
-            last,
+        let is_rewound = conversations::is_rewound(&session.context, &session.id);
+        let cursor = match stored.and_then(|text| Self::parse(&text, &folder)) {
+            Some(cursor) if !is_rewound => return Ok(cursor),
+            Some(cursor) => Self {
+                replay_to: imap.list(cursor.last, cursor.baseline).await?.highest,
+                ..cursor
+            },
+            None => {
+                let listing = imap.list(0, u32::MAX).await?;
+                let first = listing.messages.keys().next();
+                Self {
+                    folder,
+                    baseline: listing.highest,
+                    last: first.map_or(listing.highest, |first| first - 1),
+                    replay_to: if is_rewound { listing.highest } else { 0 },
+                }
+            }
         };
         conversations::set_cursor(&session.context, &session.id, cursor.to_string())
             .await
@@ -79,7 +88,11 @@ impl Cursor {
 
 impl fmt::Display for Cursor {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "{} {} {}", self.folder, self.baseline, self.last)
+        write!(out, "{} {} {}", self.folder, self.baseline, self.last)?;
+        if self.last < self.replay_to {
+            write!(out, " {}", self.replay_to)?;
+        }
+        Ok(())
     }
 }
 
@@ -91,14 +104,15 @@ impl Connector for Receiver {
         let mut cursor = Cursor::resume(session, &mut imap).await?;
         loop {
             let listing = imap.list(cursor.last, cursor.baseline).await?;
-            if listing.sizes.is_empty() {
+            if listing.messages.is_empty() {
                 cursor.last = cursor.last.max(listing.highest);
                 session.succeeded();
                 imap.wait().await?;
             }
-            for (uid, size) in listing.sizes {
+            let mut erased = ErasedSenders::default();
+            for (uid, listed) in listing.messages {
                 cursor.last = uid;
-                Box::pin(self.receive(session, &mut imap, &cursor, size)).await?;
+                Box::pin(self.receive(session, &mut imap, &cursor, listed, &mut erased)).await?;
                 session.succeeded();
             }
         }
@@ -112,16 +126,28 @@ impl Receiver {
         session: &Session,
         imap: &mut Imap,
         cursor: &Cursor,
-        size: u32,
+        listed: Listed,
+        erased: &mut ErasedSenders,
     ) -> Result<(), String> {
         let (uid, position) = (cursor.last, cursor.to_string());
+        let (size, novelty) = (listed.size, Novelty::of(uid <= cursor.replay_to, listed));
         let is_oversized = size > limits::EMAIL_BYTES;
         let section = if is_oversized {
             "[HEADER]<0.65536>"
         } else {
             "[]"
         };
-        let (raw, why) = match imap.fetch(uid, section).await {
+        let fetched = imap.fetch(uid, section).await;
+        if let Ok(Some(raw)) = &fetched
+            && novelty != Novelty::New
+            && erased.covers(session, raw, listed).await?
+        {
+            tracing::info!(account = %session.id, uid, "skipped the e-mail of an erased person");
+            return conversations::set_cursor(&session.context, &session.id, position)
+                .await
+                .map_err(reason);
+        }
+        let (raw, why) = match fetched {
             Ok(None) => return Ok(()),
             Ok(Some(header)) if is_oversized => (
                 header,
@@ -130,7 +156,7 @@ impl Receiver {
                     limits::EMAIL_BYTES
                 ),
             ),
-            Ok(Some(raw)) => match import::import(session, raw, &position).await? {
+            Ok(Some(raw)) => match import::import(session, raw, &position, novelty).await? {
                 None => return imap.mark_seen(uid).await,
                 Some(rejected) => rejected,
             },

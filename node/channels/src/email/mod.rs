@@ -7,10 +7,12 @@ mod import;
 mod mailbox;
 mod mime;
 mod parse;
+mod replay;
 mod smtp;
 mod thread;
 
 use rustls_pki_types::CertificateDer;
+use strowger_core::state::State;
 use strowger_platform::http_client::authorities;
 
 use crate::connector::{Session, blocking};
@@ -18,8 +20,22 @@ use crate::connector::{Session, blocking};
 /// Receiving and sending fail independently, each with its own alarm.
 pub(crate) async fn run(session: &Session) {
     let receiving = async {
-        if session.spec.email.imap.is_some() {
-            Box::pin(session.supervise(mailbox::Receiver::default())).await;
+        if session.spec.email.imap.is_none() {
+            return;
+        }
+        let is_held = |state: &State| {
+            state
+                .meta
+                .restore_hold
+                .covers_account(&session.tenant, &session.id)
+        };
+        loop {
+            session.context.until(|state| !is_held(state)).await;
+            // The node may not have applied the hold yet.
+            tokio::select! {
+                () = session.context.until(is_held) => {}
+                () = Box::pin(session.supervise(mailbox::Receiver::default())) => {}
+            }
         }
     };
     tokio::join!(receiving, Box::pin(session.supervise(smtp::Submitter)));

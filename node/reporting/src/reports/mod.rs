@@ -329,7 +329,8 @@ impl Clerk<'_> {
             let (from, to) = strowger_statistics::period::parse(period, since, &zone)?;
             let before = tried.get(&(tenant.clone(), name.clone()));
             let rests = before.is_some_and(|before| before.next > clock);
-            let is_due = now >= to.plus(limits::REPORT_AFTER_MS) && !rests;
+            let is_held = !spec.email.is_empty() && state.meta.restore_hold.covers_report(to);
+            let is_due = now >= to.plus(limits::REPORT_AFTER_MS) && !rests && !is_held;
             is_due.then(|| Due {
                 tenant: tenant.clone(),
                 name: name.clone(),

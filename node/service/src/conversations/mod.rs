@@ -90,6 +90,11 @@ pub fn cursor(context: &NodeContext, account: &AccountId) -> Option<String> {
     account_row(context, account)?.cursor
 }
 
+/// True if a restore has moved that position back since it was last committed.
+pub fn is_rewound(context: &NodeContext, account: &AccountId) -> bool {
+    account_row(context, account).is_some_and(|row| row.is_rewound)
+}
+
 /// Commits that position without a message.
 pub async fn set_cursor(
     context: &NodeContext,
@@ -107,7 +112,10 @@ pub async fn outbox_due(context: &NodeContext, account: &AccountId) {
         .conversations
         .subscribe(Topic::Outbox(account.clone()));
     loop {
-        let due = account_row(context, account).and_then(|row| row.next_due);
+        let due = {
+            let state = context.state.read();
+            tenant(&state).and_then(|tenant| state.next_claim_at(&(tenant, account.clone())))
+        };
         let wait = due.map_or(Duration::MAX, |due| {
             Duration::from_millis(due.since(context.now()))
         });

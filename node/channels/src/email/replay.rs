@@ -1,0 +1,141 @@
+//! Mail that a restore has put ahead of the cursor again. It is imported, because its conversations are lost, but it
+//! gets no auto-reply, and that of erased people is skipped.
+
+use std::collections::BTreeMap;
+
+use strowger_core::conversation::{Content, ConversationAction, MessageId, Sender};
+use strowger_core::crm::{ErasureRow, Mark, keys};
+use strowger_core::ports::Table;
+use strowger_core::state::decode_row;
+use strowger_core::time::TimeMs;
+use strowger_service::conversations;
+use strowger_service::customers::reading;
+
+use super::imap::Listed;
+use super::parse;
+use crate::connector::{Session, blocking, reason};
+use crate::limits;
+
+/// How far the mail server's clock may be ahead when read mail is compared with an erasure, ms.
+const CLOCK_SKEW_MS: u64 = 3_600_000;
+
+const WARNING: &str = "This e-mail was imported after a restore, and was already marked as read. It may have been answered.";
+
+/// Whether the cluster before a restore may have handled a message.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Novelty {
+    /// No.
+    New,
+    /// Possibly: the folder may be read-only.
+    Unread,
+    /// Probably.
+    Read,
+}
+
+impl Novelty {
+    pub fn of(is_replayed: bool, listed: Listed) -> Self {
+        match (is_replayed, listed.is_seen) {
+            (false, _) => Self::New,
+            (true, false) => Self::Unread,
+            (true, true) => Self::Read,
+        }
+    }
+}
+
+/// The time of the latest erasure with each mark, loaded on first use.
+#[derive(Default)]
+pub(super) struct ErasedSenders {
+    times: BTreeMap<Mark, TimeMs>,
+    is_loaded: bool,
+}
+
+impl ErasedSenders {
+    /// True if the message arrived before its sender was erased. Later mail is a new contact.
+    pub async fn covers(
+        &mut self,
+        session: &Session,
+        raw: &[u8],
+        listed: Listed,
+    ) -> Result<bool, String> {
+        self.refresh(session).await?;
+        let context = &session.context;
+        let key = context
+            .vault
+            .marks_key(&*context.cluster.rows(), &session.tenant);
+        let Some(key) = key.filter(|_| !self.times.is_empty()) else {
+            return Ok(false);
+        };
+        let raw = raw.to_vec();
+        // A message that breaks the parser is set aside afterwards.
+        let addresses = blocking(move || Ok(addresses(&raw)))
+            .await
+            .unwrap_or_default();
+        let times = addresses
+            .iter()
+            .filter_map(|address| self.times.get(&key.of_email(address)));
+        let skew_ms = if listed.is_seen { CLOCK_SKEW_MS } else { 0 };
+        Ok(times.max().is_some_and(|erased| {
+            listed
+                .arrived_at
+                .is_none_or(|at| at <= erased.plus(skew_ms))
+        }))
+    }
+
+    async fn refresh(&mut self, session: &Session) -> Result<(), String> {
+        let context = &session.context;
+        let (mut erasures, index): (Vec<ErasureRow>, _) = {
+            let state = context.state.read();
+            (state.erasures.values().cloned().collect(), state.meta.index)
+        };
+        if !self.is_loaded {
+            conversations::readable(context, index).await;
+            let prefix = keys::all_erased(&session.tenant);
+            let confirmed = reading(context, move |rows| {
+                rows.scan(Table::Erased, &prefix, None, usize::MAX)
+            });
+            let confirmed = confirmed.await.map_err(reason)?;
+            erasures.extend(
+                confirmed
+                    .iter()
+                    .filter_map(|(_, row)| decode_row::<ErasureRow>(row)),
+            );
+            self.is_loaded = true;
+        }
+        for row in erasures {
+            let at = row.gone_at.unwrap_or_else(|| context.now());
+            for mark in row.marks {
+                let known = self.times.entry(mark).or_insert(at);
+                *known = at.max(*known);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The sender, and every address in a bounce, which quotes our mail to its recipient.
+fn addresses(raw: &[u8]) -> Vec<String> {
+    let head = raw.get(..limits::HEADER_BYTES).unwrap_or(raw);
+    let (from, _) = parse::summary(head).unwrap_or_default();
+    let mut found = vec![from.address, from.claimed];
+    if parse::parse(raw).is_ok_and(|email| email.report.is_some()) {
+        let text = String::from_utf8_lossy(head);
+        let words =
+            text.split(|letter: char| letter.is_whitespace() || "<>()\",;:".contains(letter));
+        found.extend(words.filter(|word| word.contains('@')).map(str::to_owned));
+    }
+    found
+}
+
+/// Adds an internal note that the message may have been answered.
+pub(super) async fn warn_agent(session: &Session, received: MessageId) {
+    let action = ConversationAction::Send {
+        sender: Sender::Note("restore".to_owned()),
+        content: Content::text(WARNING),
+        dedup: Some(format!("restore {received}")),
+    };
+    if let Err(refused) =
+        conversations::act(&session.context, received.conversation, None, action).await
+    {
+        tracing::warn!(%received, error = refused.0.what, "cannot add a note to a reimported e-mail");
+    }
+}
