@@ -312,6 +312,19 @@ pub enum Verb {
         #[command(subcommand)]
         verb: CertificateVerb,
     },
+    /// List and undo imports of customers and records
+    #[command(alias = "imports")]
+    Import {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::import_runs::ImportVerb,
+    },
+    /// Outbound work that is held after a restore
+    Restore {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: super::restore_hold::RestoreVerb,
+    },
     /// Messages rejected by a webhook or CRM
     DeadLetter {
         /// The subcommand.

@@ -19,14 +19,14 @@ const GROUPS: [(&str, &str); 9] = [
     ),
     (
         "CRM and outbound",
-        "customer record case segment campaign task dnc",
+        "customer record import case segment campaign task dnc",
     ),
     ("Reporting", "stats target cdr report statement"),
     ("Workforce planning", "forecast staffing shift"),
     ("Security", "user token audit ban limit"),
     (
         "Operations",
-        "cluster node certificate doctor alarm explain actor events dead-letter",
+        "cluster node certificate doctor alarm explain actor events dead-letter restore",
     ),
 ];
 

@@ -184,6 +184,9 @@ impl Import<'_> {
             );
         }
         table::print_result(session, self.table, &shape::IMPORT, json!(progress))?;
+        if let Some(run) = &progress.run {
+            eprintln!("to undo this import: strowger import undo {}", clean(run));
+        }
         let exit = self.rejects.finish()?;
         Ok(if progress.rejected > 0 {
             Exit::Refused

@@ -31,6 +31,7 @@ mod figures;
 mod help;
 mod hours;
 mod import;
+mod import_runs;
 mod interaction;
 mod ladder;
 mod limit;
@@ -48,6 +49,7 @@ mod record;
 mod recording;
 mod rejected;
 mod report;
+mod restore_hold;
 pub mod review;
 mod rights;
 mod say;
@@ -213,6 +215,8 @@ fn carry_out(
         Verb::Target { verb } => target::run(&session()?, verb),
         Verb::Canary { verb } => target::canary(&session()?, verb),
         Verb::Certificate { verb } => certificate::run(&session()?, verb),
+        Verb::Import { verb } => import_runs::run(&session()?, verb),
+        Verb::Restore { verb } => restore_hold::run(&session()?, verb),
         Verb::DeadLetter { verb } => dead_letter::run(&session()?, verb),
         Verb::Review { verb } => review::run(&session()?, verb),
         Verb::Cdr { verb } => cdr::run(&session()?, &verb),

@@ -159,6 +159,18 @@ shapes! {
     DEAD_LETTER: ["ID" "id", "RECEIVER" "receiver", "REJECTED" "rejected_at", "REASON" "reason",
         "EVENT" "event", "ENTITY" "entity", "RESENDING" "resending"],
         csv ["id" "kind" "receiver" "event" "entity" "reason" "rejected_at" "resending"];
+    /// Outbound work that is held after a restore.
+    RESTORE_HOLD: ["ITEM" "id", "PENDING" "pending", "BEFORE RESUMING" "next"],
+        csv ["id" "pending" "next" "since_at"];
+    /// A run of an import.
+    IMPORT_RUN: ["ID" "id", "IMPORT" "import", "STARTED" "began_at", "STATE" "state", "BY" "by",
+        "CREATED" "created", "UPDATED" "updated", "DNC" "dnc_added", "SPARED" "spared"],
+        csv ["id" "import" "by" "state" "began_at" "expires_at" "created" "updated" "dnc_added"
+            "removed" "restored" "dnc_removed" "spared" "remaining"];
+    /// A row that an undo has spared.
+    SPARED_ROW: ["TYPE" "kind", "ID" "id", "CUSTOMER" "customer", "NUMBER" "number",
+        "REASON" "reason"],
+        csv ["kind" "id" "customer" "number" "reason"];
     /// An extension.
     EXTENSION: ["EXTENSION" "extension", "NAME" "name", "REGISTERED" "registrations",
         "AGENTS" "agents", "DND" "do_not_disturb", "FORWARDING" "forwards", "CONTACT" "contact",

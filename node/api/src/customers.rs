@@ -353,6 +353,9 @@ pub struct CustomerImport {
     pub updated_at: String,
     /// When the last row was processed.
     pub ended_at: Option<String>,
+    /// The id under `/v1/import-runs` by which it can be undone; absent if there is nothing to undo.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run: Option<String>,
     /// Warnings about accepted rows in the last batch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub doubts: Vec<CustomerReject>,

@@ -25,6 +25,7 @@ mod explanations;
 mod faxes;
 mod figures;
 mod hours;
+mod import_runs;
 mod imports;
 mod ladder;
 mod limits;
@@ -40,6 +41,7 @@ mod planning;
 mod quality;
 mod recordings;
 mod records;
+mod restore_hold;
 mod reviews;
 mod rights;
 mod routes;
@@ -104,6 +106,7 @@ pub use self::explanations::{Considered, Excluded, Explanation, Sentence};
 pub use self::faxes::{FAX_FILE_BYTES_MAX, Fax, FaxLine};
 pub use self::figures::{Figures, MEANINGS, Meaning, OutcomeCount, PauseTime, Report, WaitClass};
 pub use self::hours::{Hours, HoursDay, HoursTime};
+pub use self::import_runs::{ImportRun, SparedRow};
 pub use self::imports::ImportCheck;
 pub use self::ladder::{Ladder, LadderStep, SipTrace};
 pub use self::limits::{Ban, Banned, Limit, LimitReport, LimitedCall, NewBan};
@@ -126,6 +129,7 @@ pub use self::records::{
     Kind, KindField, PastChange, PastVersion, Record, RecordLine, RecordPatch, RecordUpload,
     RecordWish, record_doubt,
 };
+pub use self::restore_hold::RestoreHold;
 pub use self::reviews::{
     CalibrationResult, NewEvaluation, NewReview, NewReviewComment, NewReviewReply, QualityContext,
     QualityScores, ReviewComment, ReviewDetail, ReviewEvaluation, ReviewReply, ReviewSummary,

@@ -289,6 +289,8 @@ pub mod code {
     pub const ARCHIVE: &str = "SW0648";
     /// A webhook or CRM has rejected messages.
     pub const DEAD_LETTERS: &str = "SW0666";
+    /// Outbound work is held after a restore.
+    pub const RESTORE_HOLD: &str = "SW0480";
     /// A client has exceeded its API quota.
     pub const API_QUOTA: &str = "SW0870";
     /// A client is at or near its storage quota.

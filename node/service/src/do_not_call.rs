@@ -2,18 +2,17 @@
 
 use strowger_core::crm::Profile;
 use strowger_core::crm::rules::customers::read_customer;
+pub use strowger_core::crm::rules::import_dnc::FLAGGED;
 use strowger_core::ids::{ClientName, TenantId};
 use strowger_core::limits::OPT_OUTS_PER_COMMAND;
 use strowger_core::number::E164;
-use strowger_core::outbound::task::keys;
-use strowger_core::ports::{RowsRead, Table};
+use strowger_core::outbound::task::read_opt_out;
+use strowger_core::ports::RowsRead;
 use strowger_core::state::command::{CrmChange, NewOptOut, TaskChange};
 use strowger_table::crm::forbids_calls;
 
-/// The reason of such an entry.
-pub const FLAGGED: &str = "customer is marked do-not-call";
-
-/// The numbers to add before this profile is written, including those that the customer already has.
+/// The numbers to add before this profile is written, including those that the customer already has. An import's
+/// entries are added again, so that they outlast its undo.
 pub fn unlisted(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profile) -> Vec<E164> {
     if !forbids_calls(&profile.fields) {
         return Vec::new();
@@ -26,8 +25,7 @@ pub fn unlisted(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profile) -> Ve
         .chain(stored.unwrap_or_default());
     numbers
         .filter(|number| {
-            rows.get(Table::OptOut, &keys::opt_out(tenant, *number))
-                .is_none()
+            read_opt_out(rows, tenant, *number).is_none_or(|entry| entry.is_from_import())
         })
         .collect()
 }

@@ -359,7 +359,7 @@ pub async fn patch(
     write(&context, body.command, profile, expected).await
 }
 
-/// Deletes a customer with their timeline, records and history. CDRs are retained.
+/// Deletes a customer with their timeline, records, cases and history. CDRs are retained.
 #[utoipa::path(delete, path = "/v1/customers/{id}", params(("id" = String, Path)),
     responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn remove(

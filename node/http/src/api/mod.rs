@@ -41,6 +41,7 @@ mod finding;
 mod forwarding;
 mod health;
 mod import_check;
+mod import_runs;
 mod imports;
 mod kept_files;
 mod ladder;
@@ -67,6 +68,7 @@ mod recordings;
 mod records;
 mod report_page;
 mod reports;
+mod restore_hold;
 mod reviews;
 mod rights;
 mod say;
@@ -230,6 +232,10 @@ fn of_customers() -> Router<Arc<NodeContext>> {
         .route("/v1/cases/count", get(cases::count))
         .route("/v1/card", get(cards::test))
         .route("/v1/unwritten", get(unwritten::list))
+        .route("/v1/import-runs", get(import_runs::list_runs))
+        .route("/v1/import-runs/{id}", get(import_runs::show_run))
+        .route("/v1/import-runs/{id}/spared", get(import_runs::spared_rows))
+        .route("/v1/import-runs/{id}/undo", post(import_runs::undo_run))
         .route("/v1/imports", get(customers::imports))
         .route("/v1/imports/{id}", get(customers::progress))
         .route("/v1/imports/{id}/rejects", get(customers::rejects))
@@ -324,6 +330,15 @@ fn router(context: Arc<NodeContext>) -> Router {
             get(certificate::show)
                 .put(certificate::install)
                 .delete(certificate::remove),
+        )
+        .route("/v1/restore-holds", get(restore_hold::list_holds))
+        .route(
+            "/v1/restore-holds/{id}/resume",
+            post(restore_hold::resume_hold),
+        )
+        .route(
+            "/v1/restore-holds/{id}/discard",
+            post(restore_hold::discard_hold),
         )
         .route("/v1/dead-letters", get(dead_letters::list))
         .route(

@@ -12,6 +12,7 @@ use strowger_api as api;
 use strowger_core::crm::{Content, PastContact, Profile, Reject};
 use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::limits as core_limits;
+use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
 use strowger_core::state::command::{Command, CrmChange, ImportBatch, Reply};
 use strowger_service::commit::commit;
@@ -129,26 +130,25 @@ pub(super) async fn take(
         .map_err(|_| Refused::no_quorum())?;
     let owner = tenant.clone();
     let read = reading(context, move |stored| {
-        let rows = read(stored);
-        let unlisted = rows.iter().flat_map(|(_, row)| match row {
-            Ok(Row::Customer(profile) | Row::Merged(profile, _)) => {
-                do_not_call::unlisted(stored, &owner, profile)
-            }
-            _ => Vec::new(),
-        });
-        let opt_outs = do_not_call::changes(&unlisted.collect::<Vec<_>>(), do_not_call::FLAGGED);
+        let mut rows = read(stored);
+        // The order of the commands.
+        rows.sort_by_key(|(line, _)| *line);
         (
-            opt_outs,
+            unlisted(stored, &owner, &rows),
             doubts(&rows, &today),
             rejects(&rows),
             Rest::new(portion, rows),
         )
     });
-    let (opt_outs, doubts, rejects, mut left) = read.await?;
-    // First, so that no campaign can pick these customers up.
-    for change in opt_outs {
-        propose(context, None, change).await?;
+    let (mut opt_outs, doubts, rejects, mut left) = read.await?;
+    if !context.state.read().has_level(3) {
+        // First, so that no campaign can pick these customers up.
+        let numbers: Vec<E164> = opt_outs.drain(..).flatten().collect();
+        for change in do_not_call::changes(&numbers, do_not_call::FLAGGED) {
+            propose(context, None, change).await?;
+        }
     }
+    let mut opt_outs = opt_outs.into_iter();
     let has_calls = || !context.state.read().calls.is_empty();
     let most = || match has_calls() {
         true => limits::IMPORT_COMMAND_ROWS,
@@ -156,10 +156,14 @@ pub(super) async fn take(
     };
     let mut last = None;
     while let Some(batch) = left.next(most()) {
+        let numbers: Vec<E164> = opt_outs.by_ref().take(batch.rows.len()).flatten().collect();
         let command = Command::Crm {
             id: String::new(),
             tenant: tenant.clone(),
-            change: CrmChange::Import(batch),
+            change: match numbers.is_empty() {
+                true => CrmChange::Import(batch),
+                false => CrmChange::ImportWithDnc(Box::new(batch), numbers),
+            },
         };
         let begun = tokio::time::Instant::now();
         last = Some(commit(context, &command, limits::IMPORT_COMMIT_DEADLINE).await?);
@@ -177,6 +181,17 @@ pub(super) async fn take(
         })),
         _ => Err(bad("the upload has no rows".to_owned())),
     }
+}
+
+/// For each customer row, the numbers that it adds to the DNC list.
+fn unlisted(stored: &dyn RowsRead, tenant: &TenantId, rows: &Rows) -> Vec<Vec<E164>> {
+    let numbers = rows.iter().filter_map(|(_, row)| match row {
+        Ok(Row::Customer(profile) | Row::Merged(profile, _)) => {
+            Some(do_not_call::unlisted(stored, tenant, profile))
+        }
+        Ok(Row::Record(_) | Row::Contact(_) | Row::Same(_)) | Err(_) => None,
+    });
+    numbers.collect()
 }
 
 /// Rows that are taken, and that are probably not meant like this, or change nothing.

@@ -174,6 +174,7 @@ pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     workplaces(state, &called, &mut found);
     found.extend(cases::findings(state));
     found.extend(super::dead_letters::findings(state));
+    found.extend(super::restore_hold::finding(state));
     found.extend(super::quarantine::findings(state));
     extensions(state, now, &mut found);
     found.extend(limits_of_calls::findings(state, now));

@@ -155,5 +155,6 @@ pub fn import(row: &ImportRow) -> api::CustomerImport {
         updated_at: row.updated_at.rfc3339(),
         ended_at: row.ended_at.map(TimeMs::rfc3339),
         doubts: Vec::new(),
+        run: row.run.map(|run| run.to_string()),
     }
 }

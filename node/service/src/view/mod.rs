@@ -14,6 +14,7 @@ use strowger_core::call::quality::LiveQuality;
 use strowger_core::call::{CallRow, Desired, Exit, LegRole, LegRow, Observed, Visit};
 use strowger_core::ids::{AgentId, LegId, SkillName};
 use strowger_core::operations::event::{EventRow, Value, event_position};
+use strowger_core::operations::restore_hold::HeldWork;
 use strowger_core::pbx::forwarding::ForwardWhen;
 use strowger_core::pbx::transfer::Transfer;
 use strowger_core::site::Site;
@@ -72,6 +73,7 @@ mod quality;
 mod quarantine;
 pub mod quotas;
 mod recordings;
+pub mod restore_hold;
 pub mod reviews;
 pub mod route;
 mod secure_dtmf;
@@ -524,7 +526,12 @@ pub fn callbacks(state: &State) -> Vec<api::Callback> {
     rows.map(|row| {
         let queue = (row.tenant.clone(), row.queue.clone());
         let closed = row.state == CallbackState::Waiting && !state.calls_back_now(&queue);
+        let is_held = state
+            .meta
+            .restore_hold
+            .covers(&HeldWork::Callbacks, row.id.index());
         let next_at = match &row.state {
+            _ if is_held => None,
             CallbackState::Resting { until } => Some(*until),
             _ if closed => state.calls_back_at(&queue),
             _ => None,

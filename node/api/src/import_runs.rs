@@ -1,0 +1,54 @@
+//! Imports that can be undone.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// One run of an import of customers, records or contacts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ImportRun {
+    /// `import_…`.
+    pub id: String,
+    /// The id in the upload. The CLI derives it from the file's name and content.
+    pub import: String,
+    /// The name of the importing token or user.
+    pub by: String,
+    /// `imported`, `undoing` or `undone`.
+    pub state: String,
+    /// The time of its first change.
+    pub began_at: String,
+    /// When its journal is due for deletion.
+    pub expires_at: String,
+    /// Rows created.
+    pub created: u64,
+    /// Rows overwritten.
+    pub updated: u64,
+    /// DNC entries added.
+    pub dnc_added: u64,
+    /// Created rows that the undo removed.
+    pub removed: u64,
+    /// Overwritten rows that it restored.
+    pub restored: u64,
+    /// DNC entries that it removed.
+    pub dnc_removed: u64,
+    /// Changes that it spared.
+    pub spared: u64,
+    /// Changes that a running undo has yet to process.
+    pub remaining: u64,
+}
+
+/// A change that an undo has spared.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SparedRow {
+    /// Pass it as `after` for the next page.
+    pub cursor: u64,
+    /// `customer`, `contact`, `dnc` or a record type.
+    pub kind: String,
+    /// The id of the customer, record or contact.
+    pub id: Option<String>,
+    /// The customer whom it concerns.
+    pub customer: Option<String>,
+    /// The number of a DNC entry.
+    pub number: Option<String>,
+    /// `edited`, `in_use`, `merged`, `deleted`, `history_expired`, `erased` or `confirmed`.
+    pub reason: String,
+}
