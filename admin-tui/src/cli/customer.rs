@@ -13,7 +13,6 @@ use super::listing::{Paged, paged};
 use super::merge::{self, MergeArgs};
 use super::record::{history, kind_named};
 use super::segments::{standing, steps};
-use super::sure::{agreed, is_somebody_there, people};
 use super::{Session, command_id, rights};
 use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
@@ -113,7 +112,7 @@ pub enum CustomerVerb {
     /// Merge duplicate customers: numbers, contacts, purchases, cases, campaign tasks and history move to the
     /// second, and the first ID redirects to it
     Merge(MergeArgs),
-    /// Delete a customer with their timeline, records and history
+    /// Delete a customer with their timeline, records, cases and history. The confirmation lists open cases
     Remove {
         /// Customer ID
         id: String,
@@ -181,19 +180,7 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
             version,
             changes,
         } => edit(session, &id, new, version, &changes),
-        CustomerVerb::Remove { id, yes } => {
-            if !yes && is_somebody_there() {
-                let people = people(session, Some(&id), None)?;
-                let question = format!("{people}\nDelete this customer and all their records?");
-                if !agreed(&question)? {
-                    session.print("nothing was removed\n")?;
-                    return Ok(Exit::Refused);
-                }
-            }
-            let path = format!("/v1/customers/{}", segment(&id));
-            session.client.send(Verb::Delete, &path, None::<&()>)?;
-            session.print("done\n")
-        }
+        CustomerVerb::Remove { id, yes } => super::customer_remove::run(session, &id, yes),
         CustomerVerb::Merge(asked) => merge::run(session, &asked),
         CustomerVerb::Import(asked) => {
             import::run(session, &kind_named(session, CUSTOMER)?, &asked)

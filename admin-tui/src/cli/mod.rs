@@ -15,6 +15,7 @@ mod cdr;
 mod certificate;
 mod clock;
 mod customer;
+mod customer_remove;
 mod dead_letter;
 mod dnc_import;
 mod doctor;
