@@ -3,6 +3,7 @@
 mod content;
 mod desktop;
 mod provider;
+mod restore;
 
 use serde_json::{Value, json};
 use strowger_tests::channel_failover::{self, CUSTOMERS, Remote};

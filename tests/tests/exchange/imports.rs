@@ -4,7 +4,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::programs;
 
 /// Imports `text` as `list.csv`, and returns the exit code and all output.
-fn import(cluster: &Cluster, command: &str, text: &str) -> (i32, String) {
+pub(super) fn import(cluster: &Cluster, command: &str, text: &str) -> (i32, String) {
     let path = cluster.dir().join("list.csv");
     std::fs::write(&path, text).expect("a temporary directory");
     let (code, out, err) = programs::run(cluster.client().args(command.split(' ')).arg(path));
@@ -16,7 +16,7 @@ fn rejects(cluster: &Cluster) -> String {
 }
 
 /// One field of every item of a list, sorted and joined.
-fn stored(cluster: &Cluster, command: &str, field: &str) -> String {
+pub(super) fn stored(cluster: &Cluster, command: &str, field: &str) -> String {
     let items = cluster.command_list(&Vec::from_iter(command.split(' ')));
     let mut values: Vec<&str> = items
         .iter()

@@ -57,6 +57,7 @@ mod first_day;
 mod flows;
 mod golden_interface;
 mod hours;
+mod import_undo;
 mod imports;
 mod in_kernel;
 mod lamps;

@@ -32,7 +32,7 @@ fn number(n: u32) -> String {
     format!("+86106234{n:04}")
 }
 
-fn ivr(adjust: impl FnOnce(&mut CampaignSpec)) -> World {
+pub fn ivr(adjust: impl FnOnce(&mut CampaignSpec)) -> World {
     world_with(|site, spec| {
         site.flows.insert(
             "poll".into(),
@@ -90,7 +90,7 @@ fn subscriber(n: u32) -> NewTask {
 }
 
 /// Runs a round, and returns all live calls.
-fn round(world: &mut World) -> Vec<CallId> {
+pub fn round(world: &mut World) -> Vec<CallId> {
     world.advance(1_000);
     change(world, TaskChange::Agentless("check".into()));
     world.state(|state| state.calls.values().map(|call| call.id).collect())

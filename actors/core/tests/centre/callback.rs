@@ -34,7 +34,7 @@ fn site_with(change: impl FnOnce(&mut Callback)) -> Site {
     site
 }
 
-fn world() -> World {
+pub fn world() -> World {
     World::with_site(site_with(|_| {}))
 }
 
@@ -56,14 +56,14 @@ pub fn taken(world: &mut World, from: &str) -> CallId {
 }
 
 /// The attempt under way for a callback.
-fn attempt(world: &World, origin: CallId) -> Option<CallId> {
+pub fn attempt(world: &World, origin: CallId) -> Option<CallId> {
     world.state(|state| match &state.callbacks.get(&origin)?.state {
         CallbackState::Dialling { call, .. } => Some(*call),
         _ => None,
     })
 }
 
-fn bob_works(world: &mut World) {
+pub fn bob_works(world: &mut World) {
     world.register("1002", "bob", 36_000);
     world.sign_in("bob");
     world.run();

@@ -52,7 +52,7 @@ pub fn put(world: &mut World, profile: Profile) -> Reply {
     crm(world, CrmChange::Put { profile, expected })
 }
 
-fn customer(world: &World, id: &str) -> Option<Customer> {
+pub fn customer(world: &World, id: &str) -> Option<Customer> {
     read_customer(&world.copy.rows, &tenant(), &CustomerId::from(id))
 }
 

@@ -23,7 +23,7 @@ use crate::harness::{World, refusal, site, tenant};
 const HISTORY: [Table; 2] = [Table::History, Table::HistoryByAge];
 const RECORDS: [Table; 2] = [Table::Record, Table::RecordByCustomer];
 
-fn record(kind: &str, id: &str, customer: Option<&str>, fields: &[(&str, &str)]) -> Content {
+pub fn record(kind: &str, id: &str, customer: Option<&str>, fields: &[(&str, &str)]) -> Content {
     let fields = fields.iter();
     Content {
         kind: kind.into(),

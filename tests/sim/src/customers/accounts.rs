@@ -19,7 +19,7 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::{Deadline, State, decode_row};
 
 use super::books::{Books, Broken, is_outside};
-use super::{site, sorting};
+use super::{imports, site, sorting};
 use crate::disk::Disk;
 use crate::site::tenant;
 use crate::world::World;
@@ -53,7 +53,9 @@ impl World {
                 return;
             }
             let accounts = Accounts::of(disk, &state, &self.books);
-            (accounts.cases.len(), accounts.check(is_over))
+            let undone = imports::check(disk, &self.books, self.plan.customers)
+                .map_err(|why| ("import-undo", why));
+            (accounts.cases.len(), accounts.check(is_over).and(undone))
         };
         self.books.cases = cases;
         if let Err((property, why)) = checked {
@@ -61,14 +63,16 @@ impl World {
         }
     }
 
-    /// True once agents have chosen all outcomes that they owe, and all customers are sorted.
+    /// True once agents have chosen all outcomes that they owe, all customers are sorted, and every undo has ended.
     pub fn is_work_done(&self, state: &State) -> bool {
         let leader = self.agreement.leader.filter(|_| self.plan.customers > 0);
         let Some(node) = leader.and_then(|leader| self.nodes.get(&leader)) else {
             return true;
         };
         let mut agents = state.agents.values();
-        !agents.any(|agent| agent.awaits_outcome()) && sorting::is_sorted(&node.disk, state)
+        !agents.any(|agent| agent.awaits_outcome())
+            && sorting::is_sorted(&node.disk, state)
+            && !imports::runs(&node.disk).iter().any(|run| run.is_undoing())
     }
 }
 

@@ -77,6 +77,9 @@ impl World {
             {
                 self.count("pacing rounds");
             }
+            if matches!(reply, Reply::UndoStarted { .. }) {
+                self.count("imports undone");
+            }
             self.books.note(&self.plan, &command, &reply, state);
         }
         for call in state.calls.values() {

@@ -5,12 +5,14 @@
 //! |---|---|
 //! | `site` | the part of the site about them |
 //! | `work` | what agents do about them |
+//! | `imports` | mistaken imports and their undo |
 //! | `sorting` | a node sorts them, as the daemon does |
 //! | `books` | notes what was committed, and judges each call for a campaign |
 //! | `accounts` | holds all rows about them against each other |
 
 pub mod accounts;
 pub mod books;
+pub mod imports;
 pub mod site;
 pub mod sorting;
 pub mod work;

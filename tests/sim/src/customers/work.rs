@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use strowger_core::acd::agent::{AgentRow, AgentState};
-use strowger_core::crm::OfferResult;
 use strowger_core::crm::case::{
     CaseChange, CaseEdit, CaseList, CaseOwner, CaseState, NewCase, Search, StepTo, find_cases,
 };
 use strowger_core::crm::lead::TalkLead;
+use strowger_core::crm::{OfferResult, Profile};
 use strowger_core::desktop::rules::outcomes::record_of;
 use strowger_core::ids::{AgentId, CallId};
 use strowger_core::outbound::task::{NewTask, keys, tasks_at};
@@ -19,7 +19,7 @@ use strowger_core::state::command::{
 };
 use strowger_core::time::TimeMs;
 
-use super::{accounts, site};
+use super::{accounts, imports, site};
 use crate::chance::Chance;
 use crate::operators::change_site;
 use crate::site::tenant;
@@ -59,21 +59,7 @@ pub async fn take_in(sim: &Sim) {
     if customers == 0 {
         return;
     }
-    let batch = ImportBatch {
-        import: "customers".to_owned(),
-        offset: 0,
-        count: customers,
-        restart: false,
-        last: true,
-        rows: (1..=customers).map(site::profile).collect(),
-        rejects: Vec::new(),
-        unchanged: 0,
-        columns: BTreeSet::new(),
-        mark: String::new(),
-        records: Vec::new(),
-        overwrites: false,
-        contacts: Vec::new(),
-    };
+    let batch = whole_file("customers", (1..=customers).map(site::profile).collect());
     let command = of_crm(CrmChange::Import(batch));
     loop {
         let commands = {
@@ -87,6 +73,25 @@ pub async fn take_in(sim: &Sim) {
             return;
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+/// An import in one batch.
+pub fn whole_file(import: &str, rows: Vec<Profile>) -> ImportBatch {
+    ImportBatch {
+        import: import.to_owned(),
+        offset: 0,
+        count: rows.len() as u64,
+        restart: false,
+        last: true,
+        rows,
+        rejects: Vec::new(),
+        unchanged: 0,
+        columns: BTreeSet::new(),
+        mark: String::new(),
+        records: Vec::new(),
+        overwrites: false,
+        contacts: Vec::new(),
     }
 }
 
@@ -116,6 +121,7 @@ fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
         }
         20..=29 if world.plan.channels => save_lead(world, state),
         0..=39 => take_next(world, state),
+        40..=44 if state.has_level(3) => imports::import_or_undo(world, node),
         40..=64 => Some(CrmChange::Task(add_task(world, state, site::CHECK))),
         65..=69 => change_task(world, node, state),
         70..=84 => change_case(world, node, state),

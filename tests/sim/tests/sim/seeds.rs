@@ -97,6 +97,7 @@ fn some_seeds_of_faults_break_nothing() {
         "messages failed",
         "leads dialled",
         "sales leads",
+        "imports undone",
         "pacing rounds",
         "surplus calls",
         "erasures verified",

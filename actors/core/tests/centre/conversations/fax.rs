@@ -156,3 +156,13 @@ fn a_received_fax_is_due_for_e_mail_until_it_is_sent() {
     world.propose(Command::Fax(tenant(), FaxChange::Mailed(id)));
     assert_eq!(due(&world), None);
 }
+
+#[test]
+fn a_restore_redials_no_fax() {
+    let (mut world, ringing) = sending();
+    let queued = submit(&mut world);
+    crate::restore_hold::restore(&mut world);
+    world.advance(3 * FAX_LEASE_MS);
+    assert_eq!(progress(&world, ringing), (Status::Unknown, 1));
+    assert_eq!(progress(&world, queued), (Status::Unknown, 0));
+}

@@ -8,7 +8,7 @@ use strowger_core::state::command::CrmChange;
 
 use super::*;
 use crate::crm::{LEE, crm, profile, put, rows_of, timeline};
-use crate::{cases, erasure};
+use crate::{cases, erasure, restore_hold};
 
 const TABLES: [Table; 8] = [
     Table::Conversation,
@@ -190,8 +190,33 @@ fn an_unsettled_claim_becomes_unknown_until_it_is_retried() {
 fn a_restore_does_not_resend_the_outbox() {
     let mut world = staffed(&[]);
     let id = send(&mut world, SMS, LEE);
-    world.propose(Command::Refounded);
+    restore_hold::restore(&mut world);
     assert_eq!(delivery(&world, id), Status::Unknown);
+    let new = send(&mut world, SMS, LEE);
+    assert_eq!(claim(&mut world, SMS), []);
+    restore_hold::resume_all(&mut world);
+    assert_eq!(claim(&mut world, SMS), [new]);
+}
+
+#[test]
+fn a_held_account_keeps_its_rewound_cursor() {
+    let mut world = staffed(&[]);
+    let is_rewound = |world: &World| {
+        world.state(|state| state.accounts[&(tenant(), AccountId::from(EMAIL))].is_rewound)
+    };
+    let cursor = || Change::Cursor(EMAIL.into(), "7".to_owned());
+    restore_hold::restore(&mut world);
+    let polled = Inbound {
+        cursor: Some("7".to_owned()),
+        ..inbound(EMAIL, "lee@example.org", "again")
+    };
+    assert!(attempt(&mut world, Change::Receive(polled)).is_err());
+    assert!(attempt(&mut world, cursor()).is_err());
+    write(&mut world, SMS, LEE);
+    restore_hold::resume_all(&mut world);
+    assert!(is_rewound(&world));
+    commit(&mut world, cursor());
+    assert!(!is_rewound(&world));
 }
 
 #[test]

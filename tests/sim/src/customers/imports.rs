@@ -1,0 +1,142 @@
+//! Mistaken imports and their undo. Each import tags its rows with its id, by which the checks recognise them.
+
+use strowger_core::crm::history::versions;
+use strowger_core::crm::journal::{ImportRun, JournalEntry, SpareReason};
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::crm::{Customer, HistoryOf, Profile, Version, Versioned, WrittenBy, keys};
+use strowger_core::outbound::task::OptOut;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::state::command::CrmChange;
+use strowger_core::state::decode_row;
+
+use super::accounts::all;
+use super::books::Books;
+use super::{site, work};
+use crate::disk::Disk;
+use crate::site::tenant;
+use crate::world::World;
+
+const PREFIX: &str = "mistake-";
+/// Customers from this number on exist only in mistaken files.
+const STRAYS: u64 = 9_000;
+
+/// The runs of mistaken imports.
+pub fn runs(disk: &Disk) -> Vec<ImportRun> {
+    let rows = disk.scan(
+        Table::CustomerImport,
+        &keys::import_runs(&tenant()),
+        None,
+        usize::MAX,
+    );
+    let runs = rows
+        .iter()
+        .filter_map(|(_, row)| decode_row::<ImportRun>(row));
+    runs.filter(|run| run.import.starts_with(PREFIX)).collect()
+}
+
+/// A supervisor imports a wrong file, or undoes one, in any order.
+pub fn import_or_undo(world: &mut World, node: u64) -> Option<CrmChange> {
+    if !world.books.are_known {
+        return None;
+    }
+    let mut open = runs(&world.nodes.get(&node)?.disk);
+    if !world.chance.once_in(100) {
+        open.retain(|run| run.undo.is_none());
+    }
+    if let Some(run) = world
+        .chance
+        .pick(&open)
+        .filter(|_| world.chance.once_in(700))
+    {
+        return Some(CrmChange::UndoImport(run.id));
+    }
+    let import = format!("{PREFIX}{}", world.now());
+    // A large file takes several ticks to undo.
+    let strays = if world.chance.once_in(100) { 110 } else { 3 };
+    let known: Vec<u64> = (0..4).map(|_| world.any_customer()).collect();
+    let rows = known
+        .into_iter()
+        .chain(STRAYS..STRAYS + strays)
+        .map(|n| Profile {
+            tags: [import.clone()].into(),
+            ..site::profile(n)
+        });
+    let flagged = site::number(STRAYS + world.chance.within(0, 99));
+    Some(CrmChange::ImportWithDnc(
+        Box::new(work::whole_file(&import, rows.collect())),
+        vec![flagged],
+    ))
+}
+
+/// An undo leaves only what it lists, overwrites no later edit, and deletes no real customer.
+pub fn check(disk: &Disk, books: &Books, real_customers: u64) -> Result<(), String> {
+    let customers: Vec<Customer> = all(disk, Table::Customer);
+    let dnc: Vec<OptOut> = all(disk, Table::OptOut);
+    for run in runs(disk)
+        .iter()
+        .filter(|run| run.undo.is_some() && !run.is_undoing())
+    {
+        let left = disk.scan(
+            Table::CustomerImport,
+            &keys::journal(&tenant(), run.id),
+            None,
+            usize::MAX,
+        );
+        let left: Vec<JournalEntry> = left.iter().filter_map(|(_, row)| decode_row(row)).collect();
+        let by = WrittenBy::Import(run.import.clone());
+        for row in customers
+            .iter()
+            .filter(|row| row.profile.tags.contains(&run.import))
+        {
+            let entry = left
+                .iter()
+                .find(|entry| entry.change.customer() == Some(&row.profile.id));
+            let reason = entry.and_then(|entry| entry.spared);
+            if reason.is_none_or(|reason| reason == SpareReason::Edited && row.written_by == by) {
+                return Err(format!(
+                    "{} left {} with {reason:?}",
+                    run.id, row.profile.id
+                ));
+            }
+        }
+        if let Some(entry) = dnc.iter().find(|entry| entry.by == by) {
+            return Err(format!("{} left {} on the DNC list", run.id, entry.number));
+        }
+    }
+    for id in (1..=real_customers)
+        .map(site::id)
+        .filter(|id| books.are_known && !books.erased.contains(id))
+    {
+        read_customer(disk, &tenant(), &id).ok_or_else(|| format!("{id} is gone"))?;
+        check_history(&versions(disk, &tenant(), &HistoryOf::Customer(id)))?;
+    }
+    Ok(())
+}
+
+/// Each version that an undo wrote replaces the import's content with what preceded the import. Newest first.
+fn check_history(history: &[Version]) -> Result<(), String> {
+    for pair in history.windows(2) {
+        let (WrittenBy::Import(by), Versioned::Customer(replaced)) =
+            (&pair[0].by, &pair[1].content)
+        else {
+            continue;
+        };
+        let Some(import) = by.strip_suffix(" (undo)") else {
+            continue;
+        };
+        let imported = WrittenBy::Import(import.to_owned());
+        let original = history
+            .iter()
+            .skip_while(|version| version.by != imported)
+            .nth(1);
+        if !replaced.tags.contains(import)
+            || original.is_some_and(|version| version.content != pair[0].content)
+        {
+            return Err(format!(
+                "{:?} replaces {replaced:?}; the original is {original:?}",
+                pair[0]
+            ));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,109 @@
+//! A restored cluster repeats no mail, and does not import that of erased people again.
+
+use serde_json::Value;
+use strowger_tests::channel_failover;
+use strowger_tests::cluster::Cluster;
+use strowger_tests::daemon::{Daemon, node_file, verb};
+use strowger_tests::poll::eventually;
+use strowger_tests::programs;
+
+use super::provider::Provider;
+use super::{ACCOUNT, PASSWORD, SOON, configure, field, mail, received, start_text_campaign};
+
+/// Waits until the SMTP server has accepted exactly one mail for each of these users.
+fn expect_recipients(provider: &Provider, expected: &[&str]) {
+    let sent = eventually(SOON, "the mail is sent", || {
+        Some(provider.sent()).filter(|sent| sent.len() >= expected.len())
+    });
+    let users: Vec<&str> = sent
+        .iter()
+        .filter_map(|one| field(one, "to").split(['<', '@']).rev().nth(1))
+        .collect();
+    assert_eq!(users, expected);
+}
+
+#[test]
+fn a_restore_repeats_no_mail_and_keeps_erasures() {
+    let (mut cluster, provider) = Provider::start_on(Cluster::single);
+    configure(
+        &cluster,
+        &format!("{ACCOUNT}{PASSWORD}auto_reply = \"Thank you\"\n"),
+    );
+    start_text_campaign(
+        &cluster,
+        &["email=support", "subject=News"],
+        "E-Mail,Name\nlead@example.org,Li\n",
+    );
+    expect_recipients(&provider, &["lead"]);
+    provider.deliver(mail("no-reply", "", "before the backup"));
+    received(&cluster, "before the backup");
+
+    let folder = tempfile::tempdir().expect("a directory");
+    let [first, second, key] =
+        ["first", "second", "key"].map(|name| folder.path().join(name).display().to_string());
+    let succeed = |(code, out, err): (i32, String, String)| {
+        assert_eq!(code, 0, "{out}{err}");
+        out
+    };
+    succeed(verb(
+        "backup",
+        &cluster.node_file(1),
+        &["--to", &first, "--key-to", &key],
+    ));
+    provider.deliver(mail("anna", "", "forget me"));
+    provider.deliver(mail("bob", "", "where is my order"));
+    expect_recipients(&provider, &["lead", "anna", "bob"]);
+    succeed(cluster.command(&["customer", "erase", "--email", "anna@example.org", "--yes"]));
+    succeed(verb("backup", &cluster.node_file(1), &["--to", &second]));
+    cluster.end(1);
+
+    let file = node_file(&folder.path().join("restored"), 1);
+    succeed(verb(
+        "restore",
+        &file,
+        &["--from", &first, "--key", &key, "--erased", &second],
+    ));
+    let node = Daemon::run(&file, 1);
+    let api = node.api();
+    let cli = |command: &str| {
+        let token = file.with_file_name("data/admin.token");
+        programs::run(
+            cluster
+                .client()
+                .env("STROWGER_TOKEN_FILE", token)
+                .args(command.split(' ')),
+        )
+    };
+    let texts =
+        || Value::from(channel_failover::messages(&api, "email").unwrap_or_default()).to_string();
+    let status = succeed(cli("restore status"));
+    assert!(
+        status.contains("campaign:news") && status.contains("email:support"),
+        "{status}"
+    );
+    eventually(SOON, "the alarm is raised", || {
+        cli("alarm list").1.contains("SW0480").then_some(())
+    });
+    succeed(cli(
+        "task add news --set email=late@example.org --set name=Lu",
+    ));
+    assert_eq!(cli("restore resume email:sales").0, 3);
+    assert!(!texts().contains("where is my order"));
+
+    succeed(cli("restore resume email:support"));
+    let imported = eventually(SOON, "Bob's mail returns", || {
+        Some(texts()).filter(|all| all.contains("may have been answered"))
+    });
+    assert!(
+        imported.contains("where is my order") && !imported.contains("forget me"),
+        "{imported}"
+    );
+    // The outbox is in order, so a repeated mail would precede this auto-reply.
+    provider.deliver(mail("carl", "", "after the restore"));
+    expect_recipients(&provider, &["lead", "anna", "bob", "carl"]);
+    succeed(cli("restore resume all"));
+    expect_recipients(&provider, &["lead", "anna", "bob", "carl", "late"]);
+    eventually(SOON, "the alarm clears", || {
+        (!cli("alarm list").1.contains("SW0480")).then_some(())
+    });
+}
