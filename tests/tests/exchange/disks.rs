@@ -9,6 +9,7 @@ use crate::damage::{data, entries, flip, open};
 use serde_json::{Value, json};
 use strowger_tests::cluster::{Cluster, is_gone};
 use strowger_tests::daemon::{Daemon, node_file, verb};
+use strowger_tests::phone::Phone;
 use strowger_tests::poll::{eventually, within_time};
 use strowger_tests::programs;
 
@@ -237,6 +238,51 @@ fn a_disk_that_hangs_costs_its_node_the_lead_until_it_answers() {
 #[ignore = "make test-long PART=scenarios"]
 fn a_disk_may_hang_at_the_leader_and_at_another_node() {
     disk_hangs(&[false, true]);
+}
+
+#[test]
+#[ignore = "make test-long PART=failover"]
+fn a_call_rejected_during_a_disk_stall_never_rings() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let Some(library) = shim(folder.path()) else {
+        return;
+    };
+    let word = folder.path().join("fault");
+    let environment = [
+        ("LD_PRELOAD", library.to_str().expect("plain ASCII")),
+        ("STROWGER_FAULT", word.to_str().expect("plain ASCII")),
+    ];
+    let mut cluster = Cluster::start("basic.toml");
+    let node = faulty(&mut cluster, true, &environment);
+    let address = eventually(SOON, "the leader holds an address", || {
+        cluster
+            .sip()
+            .iter()
+            .copied()
+            .find(|address| cluster.holder(*address) == node)
+    });
+    let [caller, callee] = ["1003", "1004"].map(|user| {
+        let phone = Phone::new([127, 0, 0, 76].into(), user, &cluster.password(user), 440);
+        assert_eq!(phone.register(address, 600), Some(200));
+        phone
+    });
+    std::fs::write(&word, "hang").expect("written");
+    let call = caller.call(address, "1004");
+    assert_eq!(call.ended(SOON).and_then(|view| view.status), Some(503));
+    declared_down(&cluster, node);
+    let peer = cluster.api(others(node)[0]);
+    eventually(SOON, "no call is left", || {
+        peer.list("/v1/calls").filter(Vec::is_empty)
+    });
+    assert!(callee.calls().is_empty(), "the callee rang");
+    // There is no CDR if another entry stalled the log before the call reached it.
+    let cdrs = peer.cdrs().expect("CDRs");
+    println!("{} CDRs", cdrs.len());
+    assert!(
+        cdrs.iter().all(|cdr| cdr["disposition"] == "failed"),
+        "{cdrs:?}"
+    );
+    std::fs::remove_file(&word).expect("removed");
 }
 
 #[test]

@@ -93,6 +93,7 @@ mod prompt_packs;
 mod provisioning;
 mod public;
 mod quality;
+mod quarantine;
 mod queue;
 mod quorum_loss;
 mod races;

@@ -1,0 +1,73 @@
+//! A command that panics is quarantined on all nodes, and a node that panics alone is fenced.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use strowger_tests::cluster::Cluster;
+use strowger_tests::phone::Phone;
+use strowger_tests::poll::eventually;
+
+const SOON: Duration = Duration::from_secs(20);
+/// Only a debug build of the daemon reads it.
+const PANIC_POINT: &str = "STROWGER_PANIC_POINT";
+const SIGN_IN: &str = "command Act.SignIn";
+
+/// Waits until a node shows this many alarms with a code.
+fn alarms(cluster: &Cluster, node: u64, code: &str, count: usize) -> Vec<Value> {
+    eventually(SOON, code, || {
+        let mut alarms = cluster.api(node).list("/v1/alarms")?;
+        alarms.retain(|alarm| alarm["code"] == code);
+        (alarms.len() == count).then_some(alarms)
+    })
+}
+
+#[test]
+fn a_panic_is_quarantined_and_a_lone_one_fences_its_node() {
+    let mut cluster =
+        Cluster::start_in("basic.toml", |_| vec![(PANIC_POINT.into(), SIGN_IN.into())]);
+    let caller = Phone::new([127, 0, 0, 76].into(), "5550001", "", 440);
+    let call = caller.call(cluster.service(0), "4008");
+    assert!(call.answered(SOON), "{:?}", call.view());
+
+    let (code, _, error) = cluster.command(&["agent", "sign-in", "a1"]);
+    assert!(code != 0 && error.contains("SW0455"), "{code}: {error}");
+    let lone = cluster.leader() % 3 + 1;
+    let healthy = lone % 3 + 1;
+    cluster.kill(lone);
+    cluster.restart_with(
+        lone,
+        &[(PANIC_POINT, &format!("{SIGN_IN},command Act.SignOut"))],
+    );
+    for node in 1..=3 {
+        let alarm = alarms(&cluster, node, "SW0455", 1).remove(0);
+        assert!(alarm.to_string().contains(SIGN_IN), "{alarm}");
+        let agents = cluster.api(node).list("/v1/agents").expect("agents");
+        assert_eq!(agents[0]["state"], agents[1]["state"], "nobody signed in");
+    }
+    let (code, _, error) = cluster.command(&["alarm", "acknowledge", "SW0455"]);
+    assert_eq!(code, 0, "{error}");
+    alarms(&cluster, healthy, "SW0455", 0);
+    alarms(&cluster, healthy, "SW0403", 0);
+
+    let sign_out = json!({"id": "x", "type": "agent_sign_out", "agent": "a1"});
+    cluster
+        .api(healthy)
+        .post("/v1/commands", &sign_out)
+        .expect("a response");
+    // The verdict also shows that the other two nodes' hashes agree.
+    let alarm = alarms(&cluster, healthy, "SW0403", 1).remove(0);
+    assert!(
+        alarm.to_string().contains(&format!("node_{lone}")),
+        "{alarm}"
+    );
+    eventually(SOON, "the fenced node exits", || {
+        cluster.api(lone).get("/health/live").err()
+    });
+    alarms(&cluster, healthy, "SW0455", 0);
+
+    assert!(call.view().ended.is_none(), "{:?}", call.view());
+    call.hang_up();
+    eventually(SOON, "the call's CDR", || {
+        cluster.api(healthy).cdrs()?.pop()
+    });
+}
