@@ -182,6 +182,12 @@ fn refuse(lived: &Lived, far: u64, status: u16) {
 
 /// Refuses a caller. `known` is set once the far end has acknowledged that.
 fn refuse_noting(lived: &Lived, far: u64, status: u16, known: Arc<AtomicBool>) {
+    let mut world = lived.sim.world();
+    if world.life(lived.node, lived.life).is_some() {
+        let (invite, now) = ((far, (lived.node, lived.life)), world.now());
+        world.checks.rejections.rejected.insert(invite, now);
+    }
+    drop(world);
     lived.with(|life| {
         life.admitting.remove(&far);
         life.refused.insert(far, Refusal { status, known });

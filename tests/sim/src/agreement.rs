@@ -511,19 +511,21 @@ impl World {
     }
 
     fn apply_entry(&mut self, number: u64, index: u64, entry: &Entry) {
+        let meta = Meta {
+            index,
+            stamp_ms: entry.stamp_ms,
+        };
+        let first = !self.agreement.hashes.contains_key(&index);
+        let Some((replies, writes)) = self.apply_with_faults(number, (meta, &entry.batch), first)
+        else {
+            return;
+        };
         let Some(node) = self.nodes.get_mut(&number) else {
             return;
         };
         let Some(life) = node.life.as_mut() else {
             return;
         };
-        let meta = Meta {
-            index,
-            stamp_ms: entry.stamp_ms,
-        };
-        let mut overlay = node.disk.overlay();
-        let replies = life.machine.apply(&mut overlay, meta, &entry.batch);
-        let writes = overlay.writes;
         let records = writes.iter().filter(|((table, _), _)| *table == Table::Cdr);
         let records: Vec<CdrRow> = records
             .filter_map(|(_, value)| decode_row(value.as_ref()?))
@@ -532,16 +534,15 @@ impl World {
         life.machine.published(index);
         let hash = life.machine.state_hash();
         let state = life.state.clone();
-        let first = !self.agreement.hashes.contains_key(&index);
-        let agreed = *self.agreement.hashes.entry(index).or_insert(hash);
-        if agreed != hash {
+        let is_sound = !self.apply_faults.is_damaged(number);
+        if is_sound && *self.agreement.hashes.entry(index).or_insert(hash) != hash {
             self.broken(
                 "state-hash",
                 format!("node {number} differs at entry {index}"),
             );
         }
         self.clock_applied(number);
-        if first {
+        if first && is_sound {
             self.check_time(&state.read(), &records);
             self.applied_first(index, entry, &replies, &state);
             self.keep_books((&entry.batch, &replies), &records, &state.read());
@@ -587,6 +588,7 @@ impl World {
                 self.note_command(command);
             }
             if let Some((command, reply)) = command.as_ref().zip(reply.as_ref()) {
+                self.track_admission(from, command, reply);
                 self.track_delivery(command, reply);
                 self.track_erasures((command, &proposal.command), reply, &state.read());
             }

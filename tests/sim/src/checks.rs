@@ -77,6 +77,8 @@ pub struct Checks {
     pub talked: u64,
     /// Calls in which they talk.
     pub talks: Talks,
+    /// Calls that were rejected at admission.
+    pub rejections: crate::rejections::Rejections,
     /// Occurrences by activity.
     pub counts: BTreeMap<&'static str, u64>,
 }
@@ -151,7 +153,9 @@ impl World {
         let node = self.nodes.get(&leader)?;
         let life = node.life.as_ref().filter(|_| !node.frozen)?;
         let state = life.state.clone();
-        let led = self.leads(leader) && self.is_electable(leader);
+        let led = self.leads(leader)
+            && self.is_electable(leader)
+            && !self.apply_faults.is_damaged(leader);
         (led && node.disk.applied == self.agreement.commit).then_some(state)
     }
 
@@ -165,6 +169,9 @@ impl World {
             // Without a majority the exchange cannot repair anything now.
             return self.checks.pause();
         };
+        if self.now() < self.apply_faults.backoff_until {
+            return self.checks.pause();
+        }
         let state = state.read();
         let mut found = Found::default();
         for call in state.calls.values() {

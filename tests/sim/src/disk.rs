@@ -1,11 +1,14 @@
 //! The disk of one node. Rows are written entry by entry without syncing, as the cluster does:
 //! a power failure deletes the newest, and they are applied again from the log.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
 
 use strowger_core::ports::{Row, Rows, RowsRead, Table};
 
 type Key = (Table, Vec<u8>);
+/// The writes of one entry; `None` deletes a row.
+pub type Writes = BTreeMap<Key, Option<Vec<u8>>>;
 /// The entry before an entry, and the rows that the latter has overwritten.
 type Before = (u64, Vec<(Key, Option<Vec<u8>>)>);
 
@@ -28,11 +31,13 @@ impl Disk {
         Overlay {
             base: self,
             writes: BTreeMap::new(),
+            can_roll_back: false,
+            fails_next_read: Cell::new(false),
         }
     }
 
     /// Writes the rows of the entry at `index`.
-    pub fn write(&mut self, index: u64, writes: BTreeMap<Key, Option<Vec<u8>>>) {
+    pub fn write(&mut self, index: u64, writes: Writes) {
         let mut before = Vec::with_capacity(writes.len());
         for (key, value) in writes {
             let old = match value {
@@ -116,19 +121,27 @@ impl RowsRead for Disk {
 /// The writes of one entry, above the rows.
 pub struct Overlay<'a> {
     base: &'a Disk,
-    /// The writes of the entry; `None` deletes a row.
-    pub writes: BTreeMap<Key, Option<Vec<u8>>>,
+    /// The writes so far.
+    pub writes: Writes,
+    /// Without this, a panic is fatal.
+    pub can_roll_back: bool,
+    /// The next read from the disk finds nothing, as after a checksum error, and resets this.
+    pub fails_next_read: Cell<bool>,
 }
 
 impl RowsRead for Overlay<'_> {
     fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
         match self.writes.get(&(table, key.to_vec())) {
             Some(written) => written.clone(),
+            None if self.fails_next_read.take() => None,
             None => self.base.get(table, key),
         }
     }
 
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
+        if self.fails_next_read.take() {
+            return Vec::new();
+        }
         // Read more rows, since this entry may have deleted some.
         let limit_below = limit.saturating_add(self.writes.len());
         let base = self.base.scan(table, prefix, after, limit_below);
@@ -157,6 +170,11 @@ impl Rows for Overlay<'_> {
 
     fn delete(&mut self, table: Table, key: &[u8]) {
         self.writes.insert((table, key.to_vec()), None);
+    }
+
+    fn rollback(&mut self) -> bool {
+        self.writes.clear();
+        self.can_roll_back
     }
 }
 

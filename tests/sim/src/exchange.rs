@@ -176,6 +176,7 @@ impl Legs for SimLegs {
     fn invite(&self, call: &CallRow, leg: LegId) {
         self.act((), |world, node, life| {
             world.tell_orphaned_legs(node, life);
+            world.check_not_rejected(call);
             world.invite(node, life, call, leg);
         });
     }
@@ -188,6 +189,7 @@ impl Legs for SimLegs {
 
     fn build_answer(&self, call: &CallRow, leg: LegId) {
         self.act((), |world, node, life| {
+            world.check_not_rejected(call);
             let Some(own) = world.life(node, life) else {
                 return;
             };
@@ -410,6 +412,7 @@ impl World {
         if let Some(far) = self.fars.get_mut(&far) {
             far.leg = Some(leg);
         }
+        self.track_failover(call.id);
         self.note(&format!("node {node} takes {leg} up, far end {far}"));
         if answered {
             self.duty_after(REFRESH, (node, life), leg, Duty::Refresh);

@@ -25,6 +25,9 @@ impl World {
             Fault::Any => {
                 let pause = self.chance.within(1, self.plan.fault_every_ms);
                 self.after(pause, Event::Fault(Fault::Any));
+                if self.apply_faults.has_victim() {
+                    return;
+                }
                 self.go_wrong();
                 let node = self.chance.within(1, self.plan.nodes);
                 self.crash_actor(node);

@@ -24,6 +24,8 @@
 //! | `erasure` | erasures, and the invariant that they leave nothing |
 //! | `upgrade` | a rolling upgrade with a feature level raise |
 //! | `faults` | the faults |
+//! | `apply_faults` | panics and read errors in `apply`, the fence and the repair |
+//! | `rejections` | the invariant that a rejected call never rings |
 //! | `checks` | the properties that must hold all the same |
 //! | `readers` | clients that read the events at changing nodes |
 //! | `promises` | what no entry may do to a call in which two parties talk |
@@ -46,6 +48,7 @@
 mod actors;
 mod admission;
 mod agreement;
+mod apply_faults;
 mod chance;
 mod channels;
 mod checks;
@@ -64,6 +67,7 @@ mod phones;
 mod plan;
 mod promises;
 mod readers;
+mod rejections;
 mod routing;
 mod site;
 mod trace;
@@ -158,6 +162,10 @@ async fn play(plan: Plan) -> Outcome {
             world.after(0, Event::Converse);
             // By then there is something to erase.
             world.after(plan.busy_ms / 3, Event::Erase);
+        }
+        // A recorded log is replayed without fault injection.
+        if plan.apply_faults && plan.kill_every_ms.is_none() && !plan.whole_log {
+            world.after(0, Event::ApplyFault);
         }
         world.schedule_upgrade(1);
         match plan.kill_every_ms {

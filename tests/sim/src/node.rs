@@ -394,8 +394,7 @@ impl Membership for Member {
     }
 
     fn fence_off(&self, index: u64) {
-        let why = format!("node {} was told that it is wrong at {index}", self.0.node);
-        self.0.sim.world().broken("state-hash", why);
+        self.0.sim.world().fence_diverged(self.0.node, index);
     }
 }
 
@@ -403,6 +402,9 @@ impl Membership for Member {
 pub async fn start(sim: &Sim, number: u64) {
     let (state, wakes, context, lived) = {
         let mut world = sim.world();
+        if world.apply_faults.is_damaged(number) {
+            return;
+        }
         let lease = Duration::from_millis(500);
         let now = world.now();
         let Some(node) = world.nodes.get_mut(&number) else {

@@ -18,8 +18,8 @@ use crate::world::World;
 pub struct Talks {
     /// The caller's leg and the far leg of each call.
     bridged: BTreeMap<CallId, (LegId, LegId)>,
-    /// Calls that an operator has ended.
-    hung_up: BTreeSet<CallId>,
+    /// Calls that an operator or the quarantine has ended.
+    pub hung_up: BTreeSet<CallId>,
 }
 
 impl World {

@@ -108,7 +108,7 @@ impl World {
             }
             let node = self.nodes.get(&reader.node);
             let serves = node.filter(|node| node.life.is_some() && !node.frozen);
-            if let Some(node) = serves {
+            if let Some(node) = serves.filter(|_| !self.apply_faults.is_damaged(reader.node)) {
                 reader.read(&node.disk);
             }
         }

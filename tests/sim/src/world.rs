@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::agreement::{Agreement, Message};
+use crate::apply_faults::ApplyFaults;
 use crate::chance::Chance;
 use crate::channels::providers::Providers;
 use crate::checks::Checks;
@@ -44,6 +45,8 @@ pub enum Event {
     Thaw(u64),
     /// A fault happens.
     Fault(Fault),
+    /// A panic or read error is drawn, or its repair goes on.
+    ApplyFault,
     /// A new call.
     Call,
     /// An operator or agent does something.
@@ -142,6 +145,8 @@ pub struct World {
     pub far_of: BTreeMap<LegId, u64>,
     /// INVITEs whose admission is to be started.
     pub admissions: VecDeque<(u64, u64, u64)>,
+    /// Panics and read errors.
+    pub apply_faults: ApplyFaults,
     /// The results of the checks.
     pub checks: Checks,
     /// The readers of events.
@@ -195,6 +200,7 @@ impl Sim {
             fars: BTreeMap::new(),
             far_of: BTreeMap::new(),
             admissions: VecDeque::new(),
+            apply_faults: ApplyFaults::new(plan.seed),
             checks: Checks::default(),
             readers: Readers::new(plan.seed),
             books: Books::default(),
@@ -254,6 +260,7 @@ impl Sim {
             Event::Heartbeat => self.world().heartbeat(),
             Event::Thaw(node) => self.world().thaw(node),
             Event::Fault(fault) => self.world().fault(fault),
+            Event::ApplyFault => crate::apply_faults::step(self),
             Event::Call => self.world().somebody_calls(),
             Event::Operate => crate::operators::operate(self),
             Event::Work => crate::customers::work::work(self),

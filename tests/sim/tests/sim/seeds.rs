@@ -122,6 +122,30 @@ fn some_seeds_of_faults_break_nothing() {
 }
 
 #[test]
+fn panics_and_read_errors_lose_nothing() {
+    let outcomes = run_all(1..5, |seed| Plan {
+        apply_faults: true,
+        busy_ms: 90_000,
+        call_every_ms: 2_000,
+        fault_every_ms: 60_000,
+        first_level: FEATURE_LEVEL,
+        ..brief(seed)
+    });
+    nothing_is_broken(&outcomes);
+    for fault in [
+        "command panics",
+        "deadline panics",
+        "lone panics fenced",
+        "read errors",
+    ] {
+        assert!(
+            outcomes.iter().any(|one| one.counts.contains_key(fault)),
+            "no {fault}"
+        );
+    }
+}
+
+#[test]
 fn every_refusal_of_a_phone_is_acknowledged_in_the_end() {
     // Messages are lost, and nothing else goes wrong.
     let outcome = run(Plan {

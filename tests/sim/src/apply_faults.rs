@@ -1,0 +1,320 @@
+//! Panics and read errors in `apply`.
+//!
+//! A panic on all nodes overlaps with any other fault. A fault of one node starts in a healthy cluster, and suspends the
+//! others until that node is repaired: its fence and its repair need a majority without it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use strowger_core::ids::NodeId;
+use strowger_core::ports::{Machine, Meta, Proposal};
+use strowger_core::state::State;
+use strowger_core::state::command::Command;
+use strowger_core::state::engine::step::{Blocked, ENTRY_FINISH, ENTRY_START, Failpoint, Step};
+
+use crate::chance::Chance;
+use crate::disk::Writes;
+use crate::world::{Event, Sim, World};
+
+/// The interval of draws and repair steps.
+const STEP_MS: u64 = 250;
+/// A diverged node is fenced within this time. The periodic comparison would take up to 10 s.
+const FENCE_MS_MAX: u64 = 4_000;
+/// An armed fault that finds nothing to hit expires.
+const ARMED_MS_MAX: u64 = 2_000;
+/// The time for a retry after its backoff.
+const RETRY_MS: u64 = 2_000;
+
+/// Prefixes of the kinds of step that panic.
+const KINDS: [&str; 7] = [
+    "command",
+    "command CallArrived",
+    "command CallObserved",
+    "command Tick",
+    "command Co",
+    "deadline",
+    ENTRY_START,
+];
+
+/// A bug that hits about half of the subjects of some kinds.
+#[derive(Clone, Copy, Debug)]
+struct Poison {
+    prefix: &'static str,
+    subject_bit: u64,
+    /// The panic comes only when the entry is written, so the culprit has to be found by bisection.
+    is_delayed: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Phase {
+    WillPanic(Poison),
+    WillFailRead,
+    Diverged,
+    Fenced,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Victim {
+    node: u64,
+    phase: Phase,
+    since: u64,
+}
+
+/// The state of these faults.
+pub struct ApplyFaults {
+    chance: Chance,
+    /// The poison of new entries, and until when.
+    outbreak: Option<(Poison, u64)>,
+    /// By log index, so that every node and every replay panics alike.
+    poisoned: BTreeMap<u64, Poison>,
+    victim: Option<Victim>,
+    /// Until then, a backoff may delay calls.
+    pub backoff_until: u64,
+}
+
+impl ApplyFaults {
+    /// None yet.
+    pub fn new(seed: u64) -> Self {
+        Self {
+            chance: Chance::new(seed ^ 0xBAD),
+            outbreak: None,
+            poisoned: BTreeMap::new(),
+            victim: None,
+            backoff_until: 0,
+        }
+    }
+
+    /// True while other faults are suspended.
+    pub fn has_victim(&self) -> bool {
+        self.victim.is_some()
+    }
+
+    /// True for a node whose state is wrong until its repair.
+    pub fn is_damaged(&self, node: u64) -> bool {
+        matches!(self.phase(node), Some(Phase::Diverged | Phase::Fenced))
+    }
+
+    fn phase(&self, node: u64) -> Option<Phase> {
+        self.victim
+            .filter(|one| one.node == node)
+            .map(|one| one.phase)
+    }
+}
+
+impl Poison {
+    fn failpoint(self, hits: Arc<Mutex<Vec<Step>>>) -> Failpoint {
+        let is_pending = Mutex::new(false);
+        Arc::new(move |step: &Step| {
+            let mut is_pending = is_pending.lock();
+            if step.kind.starts_with(self.prefix) && (step.subject >> self.subject_bit) & 1 == 1 {
+                hits.lock().push(step.clone());
+                *is_pending = true;
+            }
+            if (!self.is_delayed || step.kind == ENTRY_FINISH) && std::mem::take(&mut *is_pending) {
+                std::panic::resume_unwind(Box::new("injected panic"));
+            }
+        })
+    }
+}
+
+/// Draws a fault, or follows the current one to its repair.
+pub fn step(sim: &Sim) {
+    let mut world = sim.world();
+    let victim = world.apply_faults.victim;
+    if victim.is_none() && world.calm {
+        return;
+    }
+    world.after(STEP_MS, Event::ApplyFault);
+    let state = world.agreed_state();
+    let Some(Victim { node, phase, since }) = victim else {
+        if let Some(state) = state {
+            world.draw_apply_fault(&state.read());
+        }
+        return;
+    };
+    let age = world.now() - since;
+    let row = state.and_then(|state| state.read().nodes.get(&NodeId(node)).cloned());
+    match (phase, row) {
+        (Phase::WillPanic(_) | Phase::WillFailRead, _) if age > ARMED_MS_MAX => {
+            world.apply_faults.victim = None
+        }
+        (Phase::Diverged, _) if age > FENCE_MS_MAX => {
+            world.broken("fence", format!("node {node} has diverged for {age} ms"))
+        }
+        (Phase::Fenced, Some(row)) if row.diverged.is_some() => {
+            drop(world);
+            sim.propose_at_any_node(|_, _, _| Some(Command::NodeRepair { node: row.id }));
+        }
+        (Phase::Fenced, Some(row)) if !row.up => world.repair(node),
+        _ => {}
+    }
+}
+
+impl World {
+    /// Applies an entry under the current faults. `None` if the node is down, or fenced by a read error.
+    pub fn apply_with_faults(
+        &mut self,
+        number: u64,
+        (meta, batch): (Meta, &[Proposal]),
+        is_first: bool,
+    ) -> Option<(Vec<Vec<u8>>, Writes)> {
+        let (now, index) = (self.now(), meta.index);
+        let faults = &mut self.apply_faults;
+        if let Some((poison, _)) = faults
+            .outbreak
+            .filter(|(_, until)| is_first && now < *until)
+        {
+            faults.poisoned.insert(index, poison);
+        }
+        let phase = faults.phase(number);
+        let poison = match phase {
+            Some(Phase::WillPanic(poison)) => Some(poison),
+            _ => faults.poisoned.get(&index).copied(),
+        };
+        let node = self.nodes.get_mut(&number)?;
+        let life = node.life.as_mut()?;
+        let hits = Arc::<Mutex<Vec<Step>>>::default();
+        life.machine
+            .set_failpoint(poison.map(|poison| poison.failpoint(Arc::clone(&hits))));
+        let mut overlay = node.disk.overlay();
+        // Any other panic is a real bug, and ends the run.
+        overlay.can_roll_back = poison.is_some();
+        let is_failing = matches!(phase, Some(Phase::WillFailRead));
+        overlay.fails_next_read.set(is_failing);
+        let replies = life.machine.apply(&mut overlay, meta, batch);
+        let has_failed = is_failing && !overlay.fails_next_read.get();
+        let (writes, state) = (overlay.writes, life.state.clone());
+        if has_failed {
+            // Like the store, write and acknowledge nothing of this entry.
+            self.count("read errors");
+            self.fence(number);
+            return None;
+        }
+        let hits = std::mem::take(&mut *hits.lock());
+        if !hits.is_empty() {
+            self.note(&format!("node {number} panics at entry {index}"));
+            self.check_quarantine(&state.read(), &hits);
+            if phase.is_some() {
+                self.set_phase(number, Phase::Diverged);
+            }
+        }
+        Some((replies, writes))
+    }
+
+    /// The comparison of hashes has found a node wrong.
+    pub fn fence_diverged(&mut self, node: u64, index: u64) {
+        if !self.apply_faults.is_damaged(node) {
+            return self.broken(
+                "state-hash",
+                format!("node {node} was told that it is wrong at {index}"),
+            );
+        }
+        self.count("lone panics fenced");
+        self.fence(node);
+    }
+
+    /// Only poisoned steps are quarantined, and only the calls that depend on them may end.
+    fn check_quarantine(&mut self, state: &State, hits: &[Step]) {
+        let index = state.meta.index;
+        if state.last_panic_index() != index {
+            self.broken(
+                "quarantine",
+                format!("entry {index} panicked without a quarantine"),
+            );
+        }
+        for (kind, row) in &state.quarantine {
+            for (subject, panics) in row.subjects.iter().filter(|(_, one)| one.index == index) {
+                let Some(step) = hits
+                    .iter()
+                    .find(|hit| hit.kind == *kind && hit.subject == *subject)
+                else {
+                    return self.broken(
+                        "quarantine",
+                        format!("entry {index}: {kind} was not poisoned"),
+                    );
+                };
+                self.count(if kind.starts_with("deadline") {
+                    "deadline panics"
+                } else {
+                    "command panics"
+                });
+                let until = self.now() + panics.retry_at().since(panics.at) + RETRY_MS;
+                self.apply_faults.backoff_until = self.apply_faults.backoff_until.max(until);
+                let hung_up = &mut self.checks.talks.hung_up;
+                match step
+                    .blocks
+                    .filter(|_| panics.count >= strowger_core::limits::QUARANTINE_TEARDOWN_PANICS)
+                {
+                    Some(Blocked::Call(call)) => hung_up.extend([call]),
+                    Some(Blocked::Node(node)) => {
+                        hung_up.extend(state.calls_of(node).map(|call| call.id))
+                    }
+                    Some(Blocked::Bill(_)) | None => {}
+                }
+            }
+        }
+    }
+
+    fn draw_apply_fault(&mut self, state: &State) {
+        let now = self.now();
+        let is_healthy = self.is_level()
+            && self.cuts.values().all(|until| *until < now)
+            && self.nodes.iter().all(|(number, node)| {
+                let row = state.nodes.get(&NodeId(*number));
+                let is_up = row.is_some_and(|row| row.up && row.incarnation == node.incarnation);
+                is_up && !node.frozen && node.slow_until + 1_000 < now
+            });
+        let faults = &mut self.apply_faults;
+        let is_busy =
+            now < faults.backoff_until || faults.outbreak.is_some_and(|(_, until)| now < until);
+        let chance = &mut faults.chance;
+        if is_busy || !state.has_level(3) || !chance.once_in(50) {
+            return;
+        }
+        let poison = Poison {
+            prefix: chance.pick(&KINDS).copied().unwrap_or(ENTRY_START),
+            subject_bit: chance.within(0, 63),
+            is_delayed: chance.once_in(300),
+        };
+        let node = chance.within(1, self.plan.nodes);
+        match chance.within(0, 3) {
+            0 if is_healthy => self.set_phase(node, Phase::WillPanic(poison)),
+            1 if is_healthy => self.set_phase(node, Phase::WillFailRead),
+            _ => {
+                let until = now + chance.span(500, 10_000);
+                faults.outbreak = Some((poison, until));
+                self.note(&format!("{poison:?} on all nodes until {until}"));
+            }
+        }
+    }
+
+    fn set_phase(&mut self, node: u64, phase: Phase) {
+        self.note(&format!("node {node}: {phase:?}"));
+        let since = self.now();
+        self.apply_faults.victim = Some(Victim { node, phase, since });
+    }
+
+    fn fence(&mut self, node: u64) {
+        self.set_phase(node, Phase::Fenced);
+        self.kill(node, false, false);
+    }
+
+    /// Replaces a fenced node's rows with the leader's, and starts it.
+    fn repair(&mut self, number: u64) {
+        let leader = self
+            .agreement
+            .leader
+            .and_then(|leader| self.nodes.get(&leader));
+        if let Some(source) = leader.map(|leader| leader.disk.clone())
+            && let Some(node) = self.nodes.get_mut(&number)
+            && let Some(member) = self.agreement.members.get_mut(&number)
+        {
+            node.disk.install(&source);
+            member.have = member.have.max(source.applied);
+            self.apply_faults.victim = None;
+            self.note(&format!("node {number} is repaired"));
+            self.after(0, Event::Start(number));
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! The invariant that a call which was rejected at admission never rings later.
+
+use std::collections::BTreeMap;
+
+use strowger_core::call::CallRow;
+use strowger_core::ids::CallId;
+use strowger_core::state::command::{Command, Reply};
+
+use crate::exchange::far_of;
+use crate::world::World;
+
+/// A new owner goes by its own clock, which may lag the first owner's by this much.
+const SKEW_MS: u64 = 800;
+
+/// A far end, and the node and incarnation that got its INVITE. A retransmission may become a new call elsewhere.
+type Invite = (u64, (u64, u64));
+
+/// Admissions and their fate.
+#[derive(Debug, Default)]
+pub struct Rejections {
+    /// When an INVITE was rejected.
+    pub rejected: BTreeMap<Invite, u64>,
+    /// When a call first failed over.
+    resumed: BTreeMap<CallId, u64>,
+    /// The INVITEs of calls admitted at feature level 3.
+    invites: BTreeMap<CallId, Invite>,
+}
+
+impl Rejections {
+    fn rejected_at(&self, call: CallId) -> Option<u64> {
+        self.rejected.get(self.invites.get(&call)?).copied()
+    }
+}
+
+impl World {
+    /// Links a committed call to its INVITE.
+    pub fn track_admission(&mut self, proposer: (u64, u64), command: &Command, reply: &Reply) {
+        if let (Command::CallArrived(arrived), Reply::Call { call, .. }) = (command, reply)
+            && arrived.received_at.is_some()
+            && let Some(far) = arrived.checkpoint.as_deref().and_then(far_of)
+        {
+            self.checks
+                .rejections
+                .invites
+                .insert(*call, (far, proposer));
+        }
+    }
+
+    /// A new owner has resumed a leg of this call.
+    pub fn track_failover(&mut self, call: CallId) {
+        let now = self.now();
+        let all = &mut self.checks.rejections;
+        all.resumed.entry(call).or_insert(now);
+        if all.rejected_at(call).is_some_and(|at| now > at + SKEW_MS) {
+            self.count("failovers of rejected calls");
+        }
+    }
+
+    /// A phone is about to ring for this call, or its caller is about to be answered.
+    pub fn check_not_rejected(&mut self, call: &CallRow) {
+        let all = &self.checks.rejections;
+        if let Some(at) = all.rejected_at(call.id)
+            && all
+                .resumed
+                .get(&call.id)
+                .is_none_or(|resumed| *resumed > at + SKEW_MS)
+        {
+            self.broken(
+                "rejected-call",
+                format!("{} goes on after its rejection at {at} ms", call.id),
+            );
+        }
+    }
+}
