@@ -187,6 +187,10 @@ impl Cluster {
         owner.lock.lock().take();
     }
 
+    pub(crate) fn log(&self) -> &LogStore {
+        &self.core.log
+    }
+
     pub(crate) fn applier(&self) -> &Applier {
         &self.core.applier
     }

@@ -49,11 +49,7 @@ impl Cluster {
             what: "the applied position",
             why: "no log entry has been applied yet".to_owned(),
         })?;
-        let taken = Taken {
-            term: last.leader_id.term,
-            leader: last.leader_id.node_id,
-            index: last.index,
-        };
+        let taken = Taken::of(last);
         Ok(RowsCopy { taken, pin })
     }
 }

@@ -24,6 +24,7 @@
 //! | `availability` | whether a node is fenced or catching up |
 //! | [`scrub`], [`repair`] | find corruption, and replace a damaged store with the leader's |
 //! | [`copy`] | copies all rows at one entry while the node runs |
+//! | [`log_copy`] | reads committed entries for a continuous backup |
 //! | `wipe` | makes deleted data leave the disk |
 //! | [`offline`] | examines, founds and recovers the data of a stopped node |
 
@@ -48,6 +49,7 @@ mod intake;
 pub mod limits;
 mod liveness;
 mod lobby;
+pub mod log_copy;
 mod membership;
 pub mod offline;
 mod propose;

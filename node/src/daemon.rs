@@ -301,7 +301,7 @@ impl Node {
         let (feed, moves) = (Arc::new(Feed::default()), wakes.cluster());
         let machine = machine.observed_by(feed.clone());
         #[cfg(debug_assertions)]
-        let machine = crate::failpoint::from_environment(machine);
+        let machine = strowger_platform::failpoint::from_environment(machine);
         let cluster = open(config, machine.of_node(NodeId(config.id))).await?;
         strowger_platform::clock::follow(&cluster);
         let parts = (identity, vault, state, wakes);
@@ -636,6 +636,11 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
         provisioning::serve(context, address)
     });
     context.spawn_job("transcription", strowger_transcription::run);
+    if let Some(settings) = config.backup.clone() {
+        context.spawn_job("continuous-backup", move |context| {
+            strowger_backup::continuous::run(context, settings.clone())
+        });
+    }
     context.spawn_job("archiver", move |context| {
         strowger_backup::archiver::run(context, data.clone())
     });

@@ -1,8 +1,6 @@
 //! The daemon `strowgerd`: the composition root, which starts, connects and stops all parts of a node.
 
 pub mod daemon;
-#[cfg(debug_assertions)]
-mod failpoint;
 #[cfg(test)]
 mod frozen;
 pub mod peer_service;

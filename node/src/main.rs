@@ -66,9 +66,9 @@ enum Verb {
         #[arg(long, value_enum, default_value_t)]
         output: doctor::Output,
     },
-    /// Back up a running cluster
+    /// Back up a running cluster, or the data directory of a stopped node
     Backup(BackupOptions),
-    /// Restore a backup into a new cluster
+    /// Restore a backup, or a point in time, into a new cluster
     Restore(RestoreOptions),
     /// Convert a data directory or backup from the older postcard format
     Migrate(MigrateOptions),

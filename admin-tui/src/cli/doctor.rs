@@ -1,6 +1,7 @@
 //! `strowger doctor`: checks a running cluster through its API, without changing it.
 
 mod connectors;
+mod continuous_backup;
 mod reach;
 mod scrub;
 mod sounds;
@@ -104,6 +105,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         scrub::last_completed(&nodes, &overview.alarms, jiff::Timestamp::now(), &zone),
         backup_is_new(&cluster, &overview.alarms, &zone),
     ];
+    checks.extend(continuous_backup::run(&cluster, &overview.alarms, &zone));
     if let Some(trunks) = visible::<Trunk>(session, "/v1/trunks")? {
         checks.push(trunks_work(&trunks, &overview.alarms).needs_quorum(&overview.alarms));
     }

@@ -4,7 +4,6 @@
 //! voter is this node. Raft's rules are kept: terms rise, and the rows are never older than the
 //! entries that were purged from the log.
 
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +11,7 @@ use std::sync::Arc;
 use openraft::entry::RaftEntry;
 use openraft::{EntryPayload, Membership};
 use rocksdb::{Direction, IteratorMode, WriteBatch};
-use strowger_port::{NodeNumber, Proposal, RequestId, RowsRead, Table};
+use strowger_port::{NodeNumber, Proposal, RequestId, Row, RowsRead, Table};
 
 use crate::cluster::{STORE_DIR, lock};
 use crate::copy::Taken;
@@ -30,6 +29,9 @@ use crate::store::{Family, Store, StoredRows, decode, encode, unseal};
 /// After this many bytes of rows a new store is flushed, so that memory use stays small.
 const FLUSH_BYTES: usize = 256 << 20;
 
+/// The first commands are spread over entries, each of which can mint only 65,536 ids.
+const COMMANDS_PER_ENTRY: usize = 16;
+
 /// Everything needed to found a cluster from a copy.
 pub struct Founding<'a> {
     /// The new identity. It is written last, because a folder without one cannot be started.
@@ -38,8 +40,10 @@ pub struct Founding<'a> {
     pub rows: &'a Path,
     /// The position in the other cluster's log at which the copy was taken.
     pub taken: Taken,
-    /// The first commands of the new cluster. More may be added while the rows are read.
-    pub first: &'a RefCell<Vec<Vec<u8>>>,
+    /// Further rows, which replace those of the file.
+    pub added: &'a [(Table, Row)],
+    /// The first commands of the new cluster.
+    pub first: &'a [Vec<u8>],
     /// True to apply those commands at the time of the copy's last entry, instead of now.
     pub is_backdated: bool,
 }
@@ -99,6 +103,14 @@ pub fn found_from(
         membership: StoredMembership::new(Some(last), membership),
     };
     let mut batch = WriteBatch::default();
+    for (table, (key, value)) in founding.added {
+        store.put(
+            &mut batch,
+            keys::family_of(*table),
+            &keys::row(group, *table, key),
+            value,
+        );
+    }
     let single = |which| keys::log_single(group, which);
     let key = keys::own(group, APPLIED);
     store.put(&mut batch, Family::State, &key, &encode(&applied));
@@ -112,7 +124,9 @@ pub fn found_from(
     } else {
         wall_clock_ms()
     };
-    tail.commands(&mut batch, founding.first.take(), stamp_ms);
+    for commands in founding.first.chunks(COMMANDS_PER_ENTRY) {
+        tail.commands(&mut batch, commands.to_vec(), stamp_ms);
+    }
     tail.vote(&mut batch);
     store.write_unlogged(batch)?;
     store.flush()?;

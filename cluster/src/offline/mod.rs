@@ -6,8 +6,10 @@
 
 mod founding;
 mod raw;
+mod replay;
 mod survey;
 
 pub use founding::{Founding, Recovery, found_from, recover, recovery};
 pub use raw::{RawStore, split_key};
+pub use replay::{AsOf, Replay};
 pub use survey::{Finding, Survey, TableSize, survey};

@@ -1,4 +1,4 @@
-//! Read-only access to a stopped node's store, for migrations: checksums are verified, and no value is
+//! Read-only access to a stopped node's store, for migrations and backups: checksums are verified, and no value is
 //! decoded.
 
 use std::fs::{File, TryLockError};
@@ -16,7 +16,7 @@ use crate::store::{Family, Store, unseal};
 
 /// A store in any storage format. No daemon can start on it while this is open.
 pub struct RawStore {
-    store: Arc<Store>,
+    pub(super) store: Arc<Store>,
     _lock: Option<File>,
 }
 

@@ -196,6 +196,17 @@ impl LogStore {
         self.shared.state.lock().purged.map_or(0, |id| id.index)
     }
 
+    /// Entries from `start` to before `end`: at least one, and at most `bytes_max`. Purged ones are skipped.
+    pub fn read(&self, start: u64, end: u64, bytes_max: usize) -> Result<Vec<Entry>, StoreError> {
+        let entries = self.shared.some_entries(start, end, bytes_max);
+        entries.inspect_err(|error| self.shared.store.fault().raise(error))
+    }
+
+    /// A counter of the appended bytes.
+    pub fn bytes_written(&self) -> u64 {
+        self.shared.state.lock().size.written
+    }
+
     /// The entry up to which the log is to be deleted because it has grown too large.
     pub fn excess(&self) -> Option<u64> {
         self.shared.state.lock().size.excess()
@@ -432,13 +443,8 @@ impl RaftLogReader<Types> for LogStore {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
-        let entries = self
-            .shared
-            .some_entries(start, end, limits::APPEND_BYTES_MAX);
-        entries.map_err(|error| {
-            self.shared.store.fault().raise(&error);
-            io::Error::other(error)
-        })
+        self.read(start, end, limits::APPEND_BYTES_MAX)
+            .map_err(io::Error::other)
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {

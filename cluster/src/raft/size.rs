@@ -12,7 +12,7 @@ use crate::limits;
 #[derive(Debug, Default)]
 pub struct Size {
     /// Bytes written since the log was opened, and those that were there before.
-    written: u64,
+    pub(super) written: u64,
     /// How many of them are deleted.
     deleted: u64,
     /// An entry, and the bytes written up to it.

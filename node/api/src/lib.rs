@@ -113,7 +113,7 @@ pub use self::limits::{Ban, Banned, Limit, LimitReport, LimitedCall, NewBan};
 pub use self::live::{Agent, AgentParty, Call, Leg, Queue, Registration};
 pub use self::mailboxes::{ForwardMessage, Mailbox, Message};
 pub use self::network::{CertificateUpload, IceServer, InstalledCertificate};
-pub use self::nodes::{Cluster, Invitation, Node, NodeUsage, ServiceAddress};
+pub use self::nodes::{Cluster, ContinuousBackup, Invitation, Node, NodeUsage, ServiceAddress};
 pub use self::operators::{CdrPage, SiteReport, SiteTopic};
 pub use self::outages::{NewOutage, OUTAGE_FILE_BYTES_MAX, Outage, OutageFile};
 pub use self::phones::{Phone, PhoneImport, PhoneWish, PhonesImported};

@@ -3,6 +3,17 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+/// Progress of continuous backup.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct ContinuousBackup {
+    /// Upper bound of the age of the oldest change that is not restorable yet.
+    pub lag_ms: u64,
+    /// Start of the latest gapless recovery window; `null` until it has a base backup.
+    pub earliest_at: Option<String>,
+    /// End of that window.
+    pub latest_at: Option<String>,
+}
+
 /// Cluster status.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Cluster {
@@ -28,6 +39,9 @@ pub struct Cluster {
     /// Time of the latest known backup; `null` if none.
     #[serde(default)]
     pub backup_at: Option<String>,
+    /// Continuous backup as the responding node sees it; `null` if that node has none configured.
+    #[serde(default)]
+    pub continuous_backup: Option<ContinuousBackup>,
     /// True once the key that decrypts passwords in backups has been saved.
     #[serde(default)]
     pub key_saved: bool,

@@ -1,223 +1,299 @@
-//! People who were erased after a backup was taken: they are in it, and a restore must not bring them back.
+//! People who were erased after the restored state: they are in it, and a restore must not bring them back.
 //!
-//! A newer backup has their marks. By these they are found among the rows of the older one, and the new exchange begins
-//! with erasing them again.
+//! A later state has their marks. These identify them in the restored rows, and the new cluster erases them again.
 
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use strowger_cluster::copy::RowsFile;
+use strowger_core::acd::callback::CallbackRow;
 use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::{CallRow, LegRole};
 use strowger_core::conversation::ConversationRow;
-use strowger_core::crm::{Customer, EraseWish, ErasureRow, Mark};
-use strowger_core::ids::{Extension, TenantId};
+use strowger_core::conversation::read::emails;
+use strowger_core::crm::{Customer, EraseWish, ErasureRow, Mark, Version, Versioned, keys};
+use strowger_core::ids::{CustomerId, ErasureId, Extension, TenantId};
 use strowger_core::limits::ERASURES;
+use strowger_core::number::E164;
 use strowger_core::outbound::recipient::EMAIL;
 use strowger_core::outbound::task::Task;
 use strowger_core::ports::Table;
+use strowger_core::recording::RecordingRow;
 use strowger_core::site::Site;
-use strowger_core::state::command::{Command, CrmChange};
-use strowger_core::state::engine::machine::encode_command;
-use strowger_core::state::engine::store::marks_secret;
-use strowger_core::state::{SiteRow, decode_row};
+use strowger_core::state::command::CrmChange;
+use strowger_core::state::engine::store::{marks_secret, secret_key};
+use strowger_core::state::{SiteRow, decode_row, encode_row};
 use strowger_dialplan::numbering;
 use strowger_platform::erasure_marks::MarksKey;
+use strowger_platform::fault::printable;
 use strowger_platform::secrets::{SealKey, Vault};
 
-use super::manifest::Manifest;
-use super::series;
-
-/// Looks for erased people among the rows of an older backup.
-pub(super) struct Again<'a> {
-    vault: &'a Vault,
-    keys: BTreeMap<TenantId, MarksKey>,
-    /// All marks of a person, by each of them.
-    people: BTreeMap<Mark, Arc<Vec<Mark>>>,
-    sites: BTreeMap<TenantId, Arc<Site>>,
-    /// Tenants whose marks have a key in the older backup already.
-    keyed: BTreeSet<TenantId>,
-    found: BTreeSet<Mark>,
-    /// The first commands of the new exchange.
-    commands: &'a RefCell<Vec<Vec<u8>>>,
-}
-
-/// The backups of the same cluster in the same folder that are newer than this one, the newest first.
-pub(super) fn newer(from: &Path, manifest: &Manifest) -> impl Iterator<Item = PathBuf> {
-    let folder = from
-        .parent()
-        .filter(|folder| !folder.as_os_str().is_empty());
-    let all = series::kept(folder.unwrap_or(Path::new(".")), 0);
-    let newest = all.into_iter().rev().map(|one| PathBuf::from(one.place));
-    newest.filter(move |place| is_newer(place, manifest))
-}
-
-/// True for the folder of a backup of the same cluster that was taken later.
-fn is_newer(folder: &Path, than: &Manifest) -> bool {
-    let found = Manifest::read(folder);
-    found.is_ok_and(|one| one.cluster == than.cluster && one.taken.index > than.taken.index)
-}
+use crate::later::{Carried, Later};
 
 /// The tenant and the name of a secret with this key.
-pub(super) fn of_secret(key: &[u8]) -> Option<(TenantId, Extension)> {
+pub(crate) fn of_secret(key: &[u8]) -> Option<(TenantId, Extension)> {
     let (tenant, name) = std::str::from_utf8(key).ok()?.split_once('\0')?;
     Some((TenantId::from(tenant), Extension::from(name)))
 }
 
-impl<'a> Again<'a> {
-    /// Nobody was erased, as far as anybody knows.
-    pub(super) fn nobody(vault: &'a Vault, commands: &'a RefCell<Vec<Vec<u8>>>) -> Self {
+/// Names an erasure for the operator.
+pub(crate) fn describe(row: &ErasureRow) -> String {
+    format!(
+        "erasure {} of {} by {}",
+        row.id,
+        row.asked_at,
+        printable(&row.by)
+    )
+}
+
+/// How the restored rows identify a person.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Subject {
+    Customer(CustomerId),
+    Number(E164),
+    Email(String),
+}
+
+/// Searches the restored rows for erased people.
+pub(crate) struct Search<'a> {
+    later: &'a Later,
+    keys: BTreeMap<TenantId, MarksKey>,
+    erasures: BTreeMap<Mark, ErasureId>,
+    sites: BTreeMap<TenantId, Arc<Site>>,
+    found: BTreeMap<ErasureId, BTreeSet<Subject>>,
+    /// Erased numbers that belong to a customer in the restored rows. They can only be erased with that customer.
+    owned: BTreeSet<Subject>,
+    /// Such customers who still exist in the later state, and so are somebody else.
+    conflicts: BTreeMap<ErasureId, CustomerId>,
+    /// Erasures in the restored rows that count towards the limit.
+    pending: usize,
+}
+
+impl<'a> Search<'a> {
+    pub(crate) fn new(later: &'a Later, vault: &Vault, old_key: Option<&SealKey>) -> Self {
+        let keys = later.keys.iter().filter_map(|(tenant, sealed)| {
+            let sealed = vault.reseal(old_key?, tenant, &marks_secret(), sealed)?;
+            Some((tenant.clone(), vault.open_marks_key(tenant, &sealed)?))
+        });
+        let marks = later
+            .erasures
+            .values()
+            .flat_map(|row| row.marks.iter().map(|mark| (*mark, row.id)));
         Self {
-            vault,
-            keys: BTreeMap::new(),
-            people: BTreeMap::new(),
+            later,
+            keys: keys.collect(),
+            erasures: marks.collect(),
             sites: BTreeMap::new(),
-            keyed: BTreeSet::new(),
-            found: BTreeSet::new(),
-            commands,
+            found: BTreeMap::new(),
+            owned: BTreeSet::new(),
+            conflicts: BTreeMap::new(),
+            pending: 0,
         }
     }
 
-    /// Takes in whom the backup in `newer` knows as erased since the older one, which ends at the log entry `since`.
-    ///
-    /// # Errors
-    /// Its rows cannot be read.
-    pub(super) fn read(&mut self, newer: &Path, old: &SealKey, since: u64) -> io::Result<()> {
-        RowsFile::read(&newer.join("rows"), |table, key, value| match table {
-            Table::Secret => {
-                let marks = of_secret(key).filter(|(_, name)| *name == marks_secret());
-                let Some((tenant, name)) = marks else { return };
-                let sealed = self.vault.reseal(old, &tenant, &name, value);
-                let opened = sealed.and_then(|sealed| self.vault.open_marks_key(&tenant, &sealed));
-                if let Some(opened) = opened {
-                    self.keys.insert(tenant, opened);
-                }
-            }
-            Table::Erasure | Table::Erased => {
-                let row = decode_row::<ErasureRow>(value).filter(|row| row.id.index() > since);
-                let Some(row) = row else { return };
-                let marks = Arc::new(row.marks);
-                for mark in marks.iter() {
-                    self.people.insert(*mark, Arc::clone(&marks));
-                }
-            }
-            _ => {}
-        })
-    }
-
-    /// Looks at a row of the older backup.
-    pub(super) fn look(&mut self, table: Table, key: &[u8], value: &[u8]) {
-        if self.people.is_empty() {
-            return;
-        }
+    /// Inspects a restored row. The site comes before the rows that need it, and its newest version last.
+    pub(crate) fn visit(&mut self, table: Table, key: &[u8], value: &[u8]) -> Option<()> {
+        self.erasures.first_key_value()?;
         match table {
-            Table::Secret => {
-                let marks = of_secret(key).filter(|(_, name)| *name == marks_secret());
-                self.keyed.extend(marks.map(|(tenant, _)| tenant));
-            }
-            // The newest version comes last.
+            Table::Erasure => self.pending += 1,
             Table::Site => {
-                if let Some(row) = decode_row::<SiteRow>(value) {
-                    self.sites.insert(row.site.tenant.clone(), row.site);
-                }
+                let row: SiteRow = decode_row(value)?;
+                self.sites.insert(row.site.tenant.clone(), row.site);
             }
-            Table::Customer => {
-                let Some(row) = decode_row::<Customer>(value) else {
-                    return;
-                };
-                let id = row.profile.id;
-                let mark = self.keys.get(&row.tenant).map(|key| key.of_customer(&id));
-                self.erase(&row.tenant, mark, |wish| wish.customer = Some(id));
-            }
+            Table::Customer => self.customer(key, &decode_row(value)?),
             Table::Conversation | Table::ClosedConversation => {
-                if let Some(row) = decode_row::<ConversationRow>(value) {
-                    self.look_at_address(&row.tenant, row.party.address);
-                    self.look_at_address(&row.tenant, row.party.claimed);
-                }
+                let row: ConversationRow = decode_row(value)?;
+                self.addresses(&row.tenant, &[&row.party.address, &row.party.claimed]);
             }
             Table::Task => {
-                if let Some(row) = decode_row::<Task>(value)
-                    && row.customer.is_none()
-                    && let Some(address) = row.data.values.get(EMAIL)
-                {
-                    self.look_at_address(&row.tenant, address.clone());
+                let row = decode_row::<Task>(value).filter(|row| row.customer.is_none())?;
+                self.add(&row.tenant, Subject::Number(row.number));
+                self.addresses(&row.tenant, &[row.data.values.get(EMAIL)?.as_str()]);
+            }
+            // Undoing an import could bring back a version that it overwrote.
+            Table::History => {
+                let Versioned::Customer(profile) = decode_row::<Version>(value)?.content else {
+                    return None;
+                };
+                let tenant = self.keys.keys().next()?.clone();
+                let numbers = profile.numbers.iter().copied().map(Subject::Number);
+                for subject in numbers.chain(emails(&profile).into_iter().map(Subject::Email)) {
+                    self.add(&tenant, subject);
                 }
             }
             Table::Cdr => {
-                let Some(row) = decode_row::<CdrRow>(value) else {
-                    return;
-                };
-                let site = self.sites.get(&row.tenant);
-                let number = site.and_then(|site| numbering::e164(&site.numbering, row.outside()));
-                let key = self.keys.get(&row.tenant);
-                let mark = key.zip(number).map(|(key, number)| key.of_number(number));
-                // If the number is one of a customer, this is refused, and the customer is erased by the id.
-                self.erase(&row.tenant, mark, |wish| wish.number = number);
+                let row: CdrRow = decode_row(value)?;
+                self.addresses(&row.tenant, &[row.outside()]);
+            }
+            // The restore turns it into a CDR.
+            Table::Call => {
+                let row: CallRow = decode_row(value)?;
+                self.addresses(&row.tenant, &[&row.from.number, &row.to]);
+                for leg in &row.legs {
+                    if let LegRole::Trunk(_, number) = &leg.role {
+                        self.addresses(&row.tenant, &[number.as_str()]);
+                    }
+                }
+            }
+            Table::Callback => {
+                let row: CallbackRow = decode_row(value)?;
+                self.addresses(&row.tenant, &[&row.from.number]);
+            }
+            // Recordings and voicemail can outlive their CDR.
+            Table::Recording => {
+                let row: RecordingRow = decode_row(value)?;
+                self.addresses(&row.tenant, &[&row.from, &row.to]);
             }
             _ => {}
         }
+        Some(())
     }
 
-    fn look_at_address(&mut self, tenant: &TenantId, address: String) {
-        let key = self.keys.get(tenant);
-        if address.contains('@') {
-            let mark = key.map(|key| key.of_email(&address));
-            return self.erase(tenant, mark, |wish| wish.email = Some(address));
+    fn customer(&mut self, key: &[u8], row: &Customer) {
+        let customer = Subject::Customer(row.profile.id.clone());
+        let mut erasure = self.erasure_of(&row.tenant, &customer);
+        for number in row.profile.numbers.iter().copied().map(Subject::Number) {
+            let Some(id) = self.erasure_of(&row.tenant, &number) else {
+                continue;
+            };
+            self.owned.insert(number);
+            match erasure {
+                Some(_) => {}
+                None if self.later.has_customer(key) => {
+                    drop(self.conflicts.insert(id, row.profile.id.clone()))
+                }
+                // The customer was removed, and then erased by number.
+                None => erasure = Some(id),
+            }
         }
-        let number = self
-            .sites
-            .get(tenant)
-            .and_then(|site| numbering::e164(&site.numbering, &address));
-        let mark = key.zip(number).map(|(key, number)| key.of_number(number));
-        self.erase(tenant, mark, |wish| wish.number = number);
+        if let Some(id) = erasure {
+            self.found.entry(id).or_default().insert(customer);
+        }
     }
 
-    /// Has somebody erased if the mark says so. `name` names the person.
-    fn erase(&mut self, tenant: &TenantId, mark: Option<Mark>, name: impl FnOnce(&mut EraseWish)) {
-        let person = mark.and_then(|mark| Some((mark, self.people.get(&mark)?)));
-        let Some((mark, marks)) = person else { return };
-        if !self.found.insert(mark) || self.found.len() > ERASURES {
-            return;
+    fn addresses(&mut self, tenant: &TenantId, addresses: &[&str]) {
+        for address in addresses {
+            if address.contains('@') {
+                self.add(tenant, Subject::Email(address.to_lowercase()));
+            } else if let Some(number) = self
+                .sites
+                .get(tenant)
+                .and_then(|site| numbering::e164(&site.numbering, address))
+            {
+                self.add(tenant, Subject::Number(number));
+            }
         }
-        let is_first = self.keyed.insert(tenant.clone());
-        let key = self.keys.get(tenant).filter(|_| is_first);
-        let key = key.map(|key| self.vault.seal_marks_key(tenant, key));
+    }
+
+    fn add(&mut self, tenant: &TenantId, subject: Subject) {
+        if let Some(id) = self.erasure_of(tenant, &subject) {
+            self.found.entry(id).or_default().insert(subject);
+        }
+    }
+
+    fn erasure_of(&self, tenant: &TenantId, subject: &Subject) -> Option<ErasureId> {
+        let key = self.keys.get(tenant)?;
+        let mark = match subject {
+            Subject::Customer(id) => key.of_customer(id),
+            Subject::Number(number) => key.of_number(*number),
+            Subject::Email(address) => key.of_email(address),
+        };
+        self.erasures.get(&mark).copied()
+    }
+
+    /// Adds the commands and rows that repeat the erasures, and returns how many need no operator.
+    pub(crate) fn finish(mut self, vault: &Vault, carried: &mut Carried) -> usize {
+        for (tenant, key) in &self.keys {
+            carried.rows.push((
+                Table::Secret,
+                (
+                    secret_key(tenant, &marks_secret()),
+                    vault.seal_marks_key(tenant, key),
+                ),
+            ));
+        }
+        let mut kept = 0;
+        for (number, row) in (0..).zip(self.later.erasures.values()) {
+            let subjects = &self.found.remove(&row.id).unwrap_or_default() - &self.owned;
+            let has_room = self.pending + subjects.len() <= ERASURES;
+            let obstacle = match self.conflicts.get(&row.id) {
+                _ if !self.keys.contains_key(&row.tenant) => {
+                    Some("it needs the backup key".to_owned())
+                }
+                _ if !has_room => Some(format!("at most {ERASURES} can be pending")),
+                Some(owner) => Some(format!(
+                    "its number belongs to the customer {} in the restored data",
+                    printable(owner.as_str())
+                )),
+                None => None,
+            };
+            if subjects.is_empty() && obstacle.is_none() {
+                // The e-mail connector needs the marks to skip this sender. The new cluster would mint the old id again.
+                let id = ErasureId(ErasureId::from_parts(self.later.since, u32::MAX).0 - number);
+                let done = row.gone_at.or(Some(row.asked_at));
+                let row = ErasureRow {
+                    id,
+                    person: None,
+                    searched: None,
+                    held: Vec::new(),
+                    index: self.later.since,
+                    gone_at: done,
+                    confirmed_at: done,
+                    ..row.clone()
+                };
+                carried.rows.push((
+                    Table::Erased,
+                    (keys::erased(&row.tenant, id), encode_row(&row)),
+                ));
+            }
+            for subject in subjects.into_iter().filter(|_| has_room) {
+                self.pending += 1;
+                carried.add_change(&row.tenant, CrmChange::Erase(subject.wish(row)));
+            }
+            kept += usize::from(obstacle.is_none());
+            carried.report.push(match obstacle {
+                Some(why) => format!(
+                    "cannot reapply {}, because {why}: repeat it manually",
+                    describe(row)
+                ),
+                None => format!("reapplying {}", describe(row)),
+            });
+        }
+        kept
+    }
+}
+
+impl Subject {
+    fn wish(self, erasure: &ErasureRow) -> EraseWish {
         let mut wish = EraseWish {
             customer: None,
             number: None,
             email: None,
-            marks: marks.to_vec(),
-            key: key.unwrap_or_default(),
+            marks: erasure.marks.clone(),
+            key: Vec::new(),
         };
-        name(&mut wish);
-        let command = Command::Crm {
-            id: String::new(),
-            tenant: tenant.clone(),
-            change: CrmChange::Erase(wish),
-        };
-        self.commands.borrow_mut().push(encode_command(&command));
-    }
-
-    /// How many customers and numbers were found, and how many of them are too many to be erased again.
-    pub(super) fn found(&self) -> (usize, usize) {
-        let all = self.found.len();
-        (all, all.saturating_sub(ERASURES))
+        match self {
+            Self::Customer(id) => wish.customer = Some(id),
+            Self::Number(number) => wish.number = Some(number),
+            Self::Email(address) => wish.email = Some(address),
+        }
+        wish
     }
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use strowger_core::state::encode_row;
-    use strowger_core::state::engine::machine::decode_command;
+    use strowger_core::state::command::Command;
 
     use super::*;
 
-    fn customer(id: &str) -> Vec<u8> {
+    fn number(last: u8) -> E164 {
+        format!("+493055500{last}").parse().expect("a number")
+    }
+
+    fn customer(id: &str, number: E164) -> Vec<u8> {
         let profile = json!({
-            "id": id, "name": "", "tier": null, "tags": [], "fields": {}, "numbers": [], "owner": null,
+            "id": id, "name": "", "tier": null, "tags": [], "fields": {}, "numbers": [number], "owner": null,
         });
         let row = json!({
             "tenant": "t", "profile": profile, "version": 1, "created_at": 0, "updated_at": 0,
@@ -227,33 +303,53 @@ mod tests {
     }
 
     #[test]
-    fn erased_customer_in_an_older_backup_is_erased_again() {
+    fn erased_customers_are_erased_again_but_not_a_former_owner_of_the_number() {
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
-        let (commands, key) = (RefCell::default(), MarksKey([7; 32]));
-        let mark = key.of_customer(&"C-7".into());
-        let mut again = Again::nobody(&vault, &commands);
-        again.look(Table::Customer, b"", &customer("C-7"));
-        assert_eq!(again.found(), (0, 0), "nobody knows of it yet");
-        again.people.insert(mark, Arc::new(vec![mark]));
-        again.keys.insert("t".into(), key);
-        for id in ["C-7", "C-8", "C-7"] {
-            again.look(Table::Customer, b"", &customer(id));
+        let (mut later, key) = (Later::after(1), MarksKey([7; 32]));
+        later
+            .keys
+            .insert("t".into(), vault.seal_marks_key(&"t".into(), &key));
+        later.note(Table::Customer, b"renumbered", b"");
+        let marks = [
+            key.of_customer(&"erased".into()),
+            key.of_number(number(2)),
+            key.of_number(number(3)),
+            key.of_email("new@example.com"),
+        ];
+        for (index, mark) in (2..).zip(marks) {
+            let row = json!({"id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": [mark]});
+            later.note(
+                Table::Erased,
+                b"",
+                &encode_row(&serde_json::from_value::<ErasureRow>(row).expect("an erasure")),
+            );
         }
-        let commands = commands.take();
-        let wishes: Vec<EraseWish> = commands
-            .iter()
-            .filter_map(|command| match decode_command(command)? {
-                Command::Crm {
-                    change: CrmChange::Erase(wish),
-                    ..
-                } => Some(wish),
-                _ => None,
-            })
-            .collect();
-        assert_eq!((commands.len(), wishes.len()), (1, 1));
-        assert_eq!(wishes[0].customer, Some("C-7".into()));
-        assert_eq!(wishes[0].marks, [mark]);
-        let key = vault.open_marks_key(&"t".into(), &wishes[0].key);
-        assert!(key.is_some(), "the new exchange has no key for marks yet");
+        assert_eq!(
+            Search::new(&later, &vault, None).finish(&vault, &mut Carried::default()),
+            0
+        );
+
+        let mut search = Search::new(&later, &vault, SealKey::parse(&vault.export_key()).as_ref());
+        for (last, id) in (1..).zip(["erased", "removed", "renumbered", "other"]) {
+            search.visit(Table::Customer, id.as_bytes(), &customer(id, number(last)));
+        }
+        let mut carried = Carried::default();
+        assert_eq!(search.finish(&vault, &mut carried), 3);
+        let erased = carried.commands.iter().map(|command| match command {
+            Command::Crm {
+                change: CrmChange::Erase(wish),
+                ..
+            } => wish.customer.clone(),
+            _ => None,
+        });
+        assert_eq!(
+            Vec::from_iter(erased),
+            [Some("erased".into()), Some("removed".into())]
+        );
+        assert!(carried.report[2].contains("customer renumbered"));
+        assert_eq!(
+            Vec::from_iter(carried.rows.iter().map(|row| row.0)),
+            [Table::Secret, Table::Erased]
+        );
     }
 }

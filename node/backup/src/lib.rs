@@ -1,4 +1,5 @@
-//! Backups: taken from a running cluster, verified, and made into a new cluster.
+//! Backups: taken from a running cluster or a stopped node, verified, and made into a new cluster. For point-in-time
+//! recovery, see [`continuous`].
 //!
 //! A backup is a folder: `rows` with every replicated row as of one entry, `blobs/` with the
 //! sound files of the site, `messages/` with what callers have spoken into mailboxes, and `manifest.json`, which is
@@ -7,11 +8,14 @@
 //! sealed. On request, the key that opens them is written to a separate file, to be stored elsewhere.
 //!
 //! Invariants: a folder under the requested name is complete, because it is renamed last. A
-//! folder becomes a node's data only after every hash was compared. People who were erased since are
-//! erased again.
+//! folder becomes a node's data only after every hash was compared. Later erasures and do-not-call
+//! entries are kept.
 
 pub mod archiver;
+pub mod continuous;
 mod erased;
+mod export;
+mod later;
 pub mod limits;
 mod manifest;
 mod messages;
@@ -19,6 +23,7 @@ pub mod migrate;
 mod restore;
 mod series;
 mod sounds;
+mod stopped;
 mod take;
 mod wire;
 

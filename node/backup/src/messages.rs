@@ -34,16 +34,23 @@ pub(super) struct Spoken {
 impl Spoken {
     /// Takes in some of the rows.
     pub(super) fn note(&mut self, some: &CopiedRows) {
-        let rows = some.values(Table::Message);
-        let rows = rows.filter_map(decode_row::<MessageRow>);
-        let ended = rows.filter(|row| row.ended_at.is_some());
-        self.messages.extend(ended.map(|row| row.id));
-        let recordings = some
-            .values(Table::Recording)
-            .filter_map(decode_row::<RecordingRow>);
-        let local = recordings.filter(|row| !row.is_message && row.archived().is_none());
-        let finished = local.filter(|row| row.ended_at.is_some() && !row.key.is_empty());
-        self.recordings.extend(finished.map(|row| row.id));
+        for table in [Table::Message, Table::Recording] {
+            some.values(table)
+                .for_each(|value| self.note_row(table, value));
+        }
+    }
+
+    /// Takes in one row.
+    pub(super) fn note_row(&mut self, table: Table, value: &[u8]) {
+        if table == Table::Message {
+            let ended = decode_row::<MessageRow>(value).filter(|row| row.ended_at.is_some());
+            self.messages.extend(ended.map(|row| row.id));
+        } else if table == Table::Recording {
+            let local = decode_row::<RecordingRow>(value)
+                .filter(|row| !row.is_message && row.archived().is_none());
+            let finished = local.filter(|row| row.ended_at.is_some() && !row.key.is_empty());
+            self.recordings.extend(finished.map(|row| row.id));
+        }
     }
 }
 

@@ -1,34 +1,50 @@
 //! `strowgerd restore`: makes the first node of a new cluster from a backup.
 
-use std::cell::RefCell;
+mod archive;
+
 use std::path::{Path, PathBuf};
 
 use strowger_cluster::copy::RowsFile;
 use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::offline::{self, Founding};
+use strowger_core::ids::{ErasureId, NodeId};
+use strowger_core::operations::rules::restore_hold::restore_commands;
 use strowger_core::ports::Table;
 use strowger_core::recording::RecordingRow;
-use strowger_core::state::command::Command;
+use strowger_core::state::decode_row;
 use strowger_core::state::engine::machine::encode_command;
-use strowger_core::state::{ExchangeMachine, SharedState, decode_row};
+use strowger_platform::alarms::wall;
 use strowger_platform::blobs::BlobStore;
 use strowger_platform::bootstrap;
 use strowger_platform::config::NodeConfig;
-use strowger_platform::doctor::Idle;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::ownership::Owner;
 use strowger_platform::secrets::{SealKey, Vault};
 
-use super::erased::{self, Again};
+use super::later::Later;
 use super::manifest::Manifest;
+use super::messages::{self, Samples};
 use super::sounds::Sounds;
+use super::{continuous, erased, export};
 
 /// The options of `strowgerd restore`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RestoreOptions {
-    /// Backup directory
+    /// Directory of a backup or continuous backup; defaults to the node file's continuous backup
     #[arg(long, value_name = "DIR")]
-    from: PathBuf,
+    from: Option<PathBuf>,
+    /// Restore a continuous backup as of this time, in the site's time zone or RFC 3339; defaults to the latest
+    #[arg(long, value_name = "TIME")]
+    until: Option<String>,
+    /// Restore a continuous backup up to and including this log entry
+    #[arg(long, value_name = "N", conflicts_with = "until")]
+    until_entry: Option<u64>,
+    /// Use an earlier timeline of the continuous backup
+    #[arg(long, value_name = "N")]
+    timeline: Option<u64>,
+    /// Only print the recovery window of the continuous backup
+    #[arg(long, conflicts_with_all = ["check", "until", "until_entry", "erased", "skip_erasure"])]
+    list: bool,
     /// Node file of the new cluster's first node, as written by `strowgerd init`; the node must never have been
     /// started
     #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
@@ -39,10 +55,13 @@ pub struct RestoreOptions {
     /// Restore without the backup key
     #[arg(long, conflicts_with = "key")]
     without_key: bool,
-    /// Newer backup whose GDPR erasures are reapplied; defaults to the newest backup next to DIR
+    /// Newer backup whose GDPR erasures and do-not-call entries are kept; defaults to the newest backup next to DIR
     #[arg(long, value_name = "DIR")]
     erased: Option<PathBuf>,
-    /// Only verify the backup
+    /// Do not reapply this later erasure; repeatable
+    #[arg(long, value_name = "ID")]
+    skip_erasure: Vec<ErasureId>,
+    /// Only verify the backup, and list later erasures
     #[arg(long)]
     check: bool,
 }
@@ -53,33 +72,121 @@ pub struct RestoreOptions {
 /// Each reason has its own code. The data folder gets an identity in the last step, so that no
 /// node can run on the remains of a failed restore.
 pub fn restore(options: &RestoreOptions) -> Result<(), Fault> {
-    let manifest = Manifest::verify(&options.from)?;
+    let needs_archive = options.list
+        || options.until.is_some()
+        || options.until_entry.or(options.timeline).is_some();
+    let is_plain = |from: &&Path| {
+        from.join("rows").exists() || !(needs_archive || continuous::is_archive(from))
+    };
+    let Some(from) = options.from.as_deref().filter(is_plain) else {
+        return archive::restore(options);
+    };
+    if needs_archive {
+        let what = "--until, --until-entry, --timeline and --list need a continuous backup";
+        let next =
+            "omit the flag, or set --from to the `directory` in [backup] of the old node file";
+        return Err(Fault::new(code::USAGE, what, next).at(from.display().to_string()));
+    }
+    let (manifest, rows) = (Manifest::verify(from)?, from.join("rows"));
     let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
+    let old_key = read_key(options, &rows)?;
+    let mut later = match options.erased {
+        Some(_) => Later::after(manifest.taken.index),
+        None => Later::beside(from, &manifest),
+    };
     if options.check {
-        return tell_whole(options, &manifest, bytes);
+        print_check(&manifest, bytes, &select_later(options, &manifest, later)?);
+        return Ok(());
     }
     let config = NodeConfig::load(&options.config)?;
-    let old_key = read_key(options)?;
     prepare(&config.data)?;
+    match archive::later(&config, options.key.as_deref(), manifest.taken.index) {
+        Ok(archived) => later = later.or_newer(archived),
+        Err(fault) => {
+            eprintln!("warning: cannot read later erasures and do-not-call entries: {fault}")
+        }
+    }
+    let later = select_later(options, &manifest, later)?;
+    restore_blobs(&manifest, from, &config.data).map_err(failed)?;
+    // Without the old key, nobody could play the audio.
+    let samples = match old_key {
+        Some(_) => messages::restore(&manifest, from, &config.data).map_err(failed)?,
+        None => Samples::new(),
+    };
+    found(
+        &config,
+        Restored {
+            manifest,
+            rows,
+            bytes,
+            samples,
+            later,
+            old_key,
+        },
+    )
+}
+
+/// A verified state, whose audio is in the data directory.
+struct Restored {
+    manifest: Manifest,
+    /// The file with its rows.
+    rows: PathBuf,
+    bytes: u64,
+    samples: Samples,
+    later: Later,
+    old_key: Option<SealKey>,
+}
+
+pub(crate) fn failed(error: impl std::fmt::Display) -> Fault {
+    Fault::of(
+        code::RESTORE_FAILED,
+        &error,
+        "empty the data directory and retry, or use another backup",
+    )
+}
+
+/// Applies `--erased` and `--skip-erasure`.
+fn select_later(
+    options: &RestoreOptions,
+    manifest: &Manifest,
+    mut later: Later,
+) -> Result<Later, Fault> {
+    if let Some(named) = &options.erased {
+        later = later.or_newer(Later::of_backup(named, manifest)?);
+    }
+    later.skip(&options.skip_erasure)?;
+    for id in &options.skip_erasure {
+        eprintln!("skipping erasure {id}");
+    }
+    Ok(later)
+}
+
+/// Founds the new cluster. Every restore ends here.
+fn found(config: &NodeConfig, restored: Restored) -> Result<(), Fault> {
+    let (manifest, old_key, bytes) = (&restored.manifest, &restored.old_key, restored.bytes);
+    let failed =
+        |error: &dyn std::fmt::Display| failed(error).at(config.data.display().to_string());
     let identity = identity::new(
         &manifest.name,
         config.id,
-        bootstrap::cluster_address(&config),
+        bootstrap::cluster_address(config),
     );
-    let failed = |error: &dyn std::fmt::Display| {
-        let next = "empty the data directory and retry, or use another backup";
-        Fault::of(code::RESTORE_FAILED, error, next).at(config.data.display().to_string())
-    };
     let identity = identity.map_err(|error| failed(&error))?;
     let vault = Vault::new(|context| identity.derive_key(context));
-    restore_blobs(&manifest, &options.from, &config.data).map_err(|error| failed(&error))?;
-    let mut sounds = Sounds::restore((&manifest, &options.from), &config, old_key.is_some())
-        .map_err(|error| failed(&error))?;
+    let mut sounds = Sounds::new(NodeId(config.id), restored.samples);
+    let carried = restored.later.carry(
+        (&restored.rows, &manifest.taken_at),
+        &vault,
+        old_key.as_ref(),
+    );
+    let carried = carried.map_err(|error| failed(&error))?;
+    let first: Vec<Vec<u8>> = restore_commands(wall())
+        .iter()
+        .chain(&carried.commands)
+        .map(encode_command)
+        .collect();
     let (mut opened, mut lost) = (0_u64, 0_u64);
-    let first = RefCell::new(vec![encode_command(&Command::Refounded)]);
-    let mut again = Again::nobody(&vault, &first);
-    read_erased(&mut again, options, &manifest, old_key.as_ref())?;
-    let mut edit = |table: Table, key: &[u8], value: Vec<u8>| match table {
+    let edit = |table: Table, key: &[u8], value: Vec<u8>| match table {
         // The nodes that made these requests are not in the new cluster.
         Table::Reply => None,
         Table::Secret => {
@@ -96,57 +203,46 @@ pub fn restore(options: &RestoreOptions) -> Result<(), Fault> {
         Table::Message => Some(sounds.message(value)),
         _ => Some(value),
     };
-    let mut look = |table: Table, key: &[u8], value: Vec<u8>| {
-        again.look(table, key, &value);
-        edit(table, key, value)
-    };
     let founding = Founding {
         identity: &identity,
-        rows: &options.from.join("rows"),
+        rows: &restored.rows,
+        added: &carried.rows,
         taken: manifest.taken,
         first: &first,
         is_backdated: false,
     };
-    let found = offline::found_from(&config.data, &founding, &mut look, |rows| {
-        check_state(&manifest, rows)
+    let found = offline::found_from(&config.data, &founding, edit, |rows| {
+        check_state(manifest, rows)
     });
     let rows = found.map_err(|error| failed(&error))?;
     let (cluster, node, entry) = (&identity.cluster, identity.node, manifest.taken.index);
     let token = bootstrap::token_file(&config.data);
     println!(
-        "restored cluster={cluster} node={node} entry={entry} rows={rows} secrets={opened} bytes={bytes} token={}",
+        "restored cluster={cluster} node={node} entry={entry} rows={rows} secrets={opened} bytes={bytes} as_of={} token={}",
+        manifest.taken_at,
         token.display()
     );
-    tell_rest(again.found(), lost);
+    carried.report.iter().for_each(|line| eprintln!("{line}"));
     sounds.tell(&config.data);
-    bootstrap::load(&config)?;
-    let owner = Owner::of_daemon(&config, None)?;
-    owner.map_or(Ok(()), |owner| owner.give(&config))
+    print_next_steps(lost);
+    bootstrap::load(config)?;
+    let owner = Owner::of_daemon(config, None)?;
+    owner.map_or(Ok(()), |owner| owner.give(config))
 }
 
-/// Says that a backup is whole, and that the key fits if one was given.
-fn tell_whole(options: &RestoreOptions, manifest: &Manifest, bytes: u64) -> Result<(), Fault> {
-    if options.key.is_some() {
-        read_key(options)?;
-    }
+/// The result of `--check`.
+fn print_check(manifest: &Manifest, bytes: u64, later: &Later) {
     println!(
         "whole cluster={} entry={} taken_at={} rows={} bytes={bytes}",
         manifest.cluster, manifest.taken.index, manifest.taken_at, manifest.rows
     );
-    Ok(())
+    for row in later.erasures.values() {
+        println!("later {}", erased::describe(row));
+    }
 }
 
-/// Says what is left to do after a restore: about people who were erased since, and passwords that cannot be opened,
-/// and the new key.
-fn tell_rest((found, left): (usize, usize), lost: u64) {
-    if found > 0 {
-        eprintln!(
-            "{found} customers or numbers were erased after this backup: reapplying the erasures"
-        );
-    }
-    if left > 0 {
-        eprintln!("{left} of these exceed the limit on pending erasures: erase them manually");
-    }
+/// `lost` counts the passwords that could not be decrypted.
+fn print_next_steps(lost: u64) {
     if lost > 0 {
         eprintln!(
             "cannot decrypt {lost} passwords: set new ones with `strowger extension import`, and \
@@ -154,62 +250,39 @@ fn tell_rest((found, left): (usize, usize), lost: u64) {
         );
     }
     println!(
+        "campaigns, connectors, callbacks and notifications are on hold, so that nothing is sent twice. Once the \
+         node is running, review them with `strowger restore status`, and release them with `strowger restore resume all`"
+    );
+    println!(
         "the cluster has a new backup key; the old key cannot decrypt new backups. Once it is \
          running, save the new key: `strowgerd backup --to DIR --key-to FILE`"
     );
 }
 
-/// Takes in who was erased after the backup was taken. Newer ones may be damaged, which is why somebody restores this
-/// one: then the next is asked.
-fn read_erased(
-    again: &mut Again<'_>,
-    options: &RestoreOptions,
-    manifest: &Manifest,
-    old_key: Option<&SealKey>,
-) -> Result<(), Fault> {
-    let (since, taken_at) = (manifest.taken.index, &manifest.taken_at);
-    let Some(old_key) = old_key else {
-        eprintln!(
-            "erasures after {taken_at} cannot be reapplied without the key: repeat them manually"
-        );
-        return Ok(());
-    };
-    if let Some(named) = &options.erased {
-        let read = again.read(named, old_key, since);
-        return read.map_err(|error| {
-            let next = "empty the data directory, and specify another backup with --erased";
-            Fault::of(code::BACKUP_DAMAGED, &error, next).at(named.display().to_string())
-        });
-    }
-    for place in erased::newer(&options.from, manifest) {
-        match again.read(&place, old_key, since) {
-            Ok(()) => return Ok(()),
-            Err(error) => eprintln!("{}: {error}", place.display()),
-        }
-    }
-    eprintln!("no newer backup lists erasures after {taken_at}: repeat them manually");
-    Ok(())
+fn wrong_key(file: &Path, what: impl ToString) -> Fault {
+    let next = "specify the file that `strowgerd backup --key-to` wrote for this backup";
+    Fault::new(code::BACKUP_KEY, what.to_string(), next).at(file.display().to_string())
+}
+
+/// A backup key and its text.
+fn read_key_file(file: &Path) -> Result<(SealKey, String), Fault> {
+    let text = std::fs::read_to_string(file).map_err(|error| wrong_key(file, error))?;
+    let text = text.trim_start_matches('\u{feff}').trim();
+    let key = SealKey::parse(text).ok_or_else(|| wrong_key(file, "not a backup key"))?;
+    Ok((key, text.to_owned()))
 }
 
 /// The key of the backup's cluster; `None` if the operator has said that there is none.
-fn read_key(options: &RestoreOptions) -> Result<Option<SealKey>, Fault> {
+fn read_key(options: &RestoreOptions, rows: &Path) -> Result<Option<SealKey>, Fault> {
     match &options.key {
         Some(file) => {
-            let wrong = |what: String| {
-                let next =
-                    "specify the file that `strowgerd backup --key-to` wrote for this backup";
-                Fault::new(code::BACKUP_KEY, what, next).at(file.display().to_string())
-            };
-            let text = std::fs::read_to_string(file).map_err(|error| wrong(error.to_string()))?;
-            let key = SealKey::parse(text.trim());
-            let key = key.ok_or_else(|| wrong("not a backup key".to_owned()))?;
-            let fits = fits(&key, &options.from.join("rows"));
-            match fits.map_err(|error| wrong(error.to_string()))? {
+            let (key, _) = read_key_file(file)?;
+            match fits(&key, rows).map_err(|error| wrong_key(file, error))? {
                 true => Ok(Some(key)),
-                false => Err(wrong("the key belongs to another cluster".to_owned())),
+                false => Err(wrong_key(file, "the key belongs to another cluster")),
             }
         }
-        None if options.without_key => Ok(None),
+        None if options.without_key || options.check => Ok(None),
         None => {
             let what = "the passwords in this backup are encrypted";
             let next =
@@ -308,9 +381,7 @@ fn check_state(
     manifest: &Manifest,
     rows: &dyn strowger_core::ports::RowsRead,
 ) -> Result<(), String> {
-    use strowger_core::ports::Machine;
-    let state = SharedState::default();
-    let mut machine = ExchangeMachine::new(state.clone(), Box::new(Idle));
+    let (state, mut machine) = export::machine();
     machine.restore(rows);
     let state = state.read();
     let (hash, index) = (hex::encode(state.meta.hash), state.meta.index);

@@ -6,11 +6,9 @@ use strowger_core::ids::NodeId;
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::{decode_row, encode_row};
 use strowger_core::voicemail::mailbox::MessageRow;
-use strowger_platform::config::NodeConfig;
 use strowger_platform::secrets::{SealKey, Vault};
 
-use super::manifest::Manifest;
-use super::messages::{self, Samples};
+use super::messages::Samples;
 
 /// The audio that a backup has, and the audio that it lacks.
 pub(super) struct Sounds {
@@ -24,23 +22,14 @@ pub(super) struct Sounds {
 }
 
 impl Sounds {
-    /// Puts the messages of a backup into the data folder. Without the old key nobody could hear them.
-    pub(super) fn restore(
-        (manifest, from): (&Manifest, &Path),
-        config: &NodeConfig,
-        has_key: bool,
-    ) -> std::io::Result<Self> {
-        let messages = if has_key {
-            messages::restore(manifest, from, &config.data)?
-        } else {
-            Samples::new()
-        };
-        Ok(Self {
-            node: NodeId(config.id),
+    /// `messages` is the audio that was restored to `node`.
+    pub(super) fn new(node: NodeId, messages: Samples) -> Self {
+        Self {
+            node,
             messages,
             recordings: 0,
             silent: 0,
-        })
+        }
     }
 
     /// The row of a recording as the new cluster has it: its key is sealed anew, and its only copy is the restored one.

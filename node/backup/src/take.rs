@@ -1,4 +1,4 @@
-//! `strowgerd backup`: takes a backup from a running node and stores it.
+//! `strowgerd backup`: takes a backup from a running or stopped node and stores it.
 
 use std::fs::File;
 use std::io::{IsTerminal, Write};
@@ -8,28 +8,35 @@ use std::path::{Path, PathBuf};
 use rustls_pki_types::CertificateDer;
 use serde::de::DeserializeOwned;
 use strowger_api::ErrorBody;
+use strowger_cluster::OpenError;
 use strowger_cluster::copy::RowsFile;
+use strowger_cluster::identity::Identity;
+use strowger_cluster::offline::RawStore;
 use strowger_core::cluster::host::{Disk, KeptBackup};
 use strowger_core::ids::RecordingId;
 use strowger_platform::alarms::wall;
 use strowger_platform::config::NodeConfig;
 use strowger_platform::disk::Room;
 use strowger_platform::fault::{Fault, code};
+use strowger_platform::secrets::Vault;
 use strowger_platform::{backup_status, bootstrap, runtime};
 use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::net::unix::pipe;
 
 use super::manifest::{FORMAT, FileHash, Manifest};
-use super::series;
 use super::wire::{End, Head, Kind};
+use super::{series, stopped};
 use crate::limits;
 
 /// The options of `strowgerd backup`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct BackupOptions {
-    /// Node file of a running node on this host
+    /// Node file of a node on this host
     #[arg(long, value_name = "FILE", default_value = NodeConfig::OF_SERVICE)]
     config: PathBuf,
+    /// Data directory of a stopped node, instead of a node file
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["config", "keep"])]
+    data: Option<PathBuf>,
     /// Backup directory; must not exist yet
     #[arg(long, value_name = "DIR")]
     to: PathBuf,
@@ -44,7 +51,7 @@ pub struct BackupOptions {
     recordings: bool,
 }
 
-/// Takes a backup from a running node. The folder gets its name after everything in it is on
+/// Takes a backup. The folder gets its name after everything in it is on
 /// disk. In a folder of backups, old ones are removed only then.
 ///
 /// # Errors
@@ -53,11 +60,40 @@ pub fn backup(options: &BackupOptions) -> Result<(), Fault> {
     runtime::run(take_and_prune(options))
 }
 
+/// Where a backup comes from.
+enum Source<'a> {
+    Running(&'a NodeConfig),
+    Stopped(&'a Path, RawStore),
+}
+
+fn unreadable(data: &Path, why: &dyn std::fmt::Display) -> Fault {
+    let next = "inspect it with `strowgerd doctor --data DIR`, or back up another node";
+    Fault::new(code::BACKUP_FAILED, why.to_string(), next).at(data.display().to_string())
+}
+
 async fn take_and_prune(options: &BackupOptions) -> Result<(), Fault> {
+    if let Some(data) = &options.data {
+        let store = RawStore::open(data).map_err(|error| match error {
+            OpenError::Locked(_) => Fault::new(
+                code::BACKUP_FAILED,
+                "the node is running",
+                "use --config instead of --data",
+            ),
+            error => unreadable(data, &error),
+        })?;
+        return take(Source::Stopped(data, store), options, &options.to).await;
+    }
     let config = NodeConfig::load(&options.config)?;
     let Some(keep) = options.keep else {
         let at = wall();
-        take(&config, options, &options.to).await?;
+        // A rotation never falls back to a stopped node, whose stale copies would displace the older backups.
+        let source = match RawStore::open(&config.data) {
+            Ok(store) => Source::Stopped(&config.data, store),
+            Err(OpenError::Locked(_)) => Source::Running(&config),
+            Err(_) if !config.data.join("store").exists() => Source::Running(&config),
+            Err(error) => return Err(unreadable(&config.data, &error)),
+        };
+        take(source, options, &options.to).await?;
         let place = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
         let taken = KeptBackup {
             at,
@@ -68,7 +104,7 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), Fault> {
         return Ok(());
     };
     let place = series::place(&options.to, jiff::Timestamp::now());
-    let taken = take(&config, options, &place).await;
+    let taken = take(Source::Running(&config), options, &place).await;
     // These are taken by a timer. Somebody who takes one by hand sees the error.
     let by_timer = !std::io::stderr().is_terminal();
     if let Some(fault) = taken.as_ref().err().filter(|_| by_timer) {
@@ -85,7 +121,7 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), Fault> {
     })
 }
 
-async fn take(config: &NodeConfig, options: &BackupOptions, to: &Path) -> Result<(), Fault> {
+async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<(), Fault> {
     let refused = |what: String| {
         let next = "specify a new directory on a disk with enough free space";
         Fault::new(code::BACKUP_FAILED, what, next).at(to.display().to_string())
@@ -93,8 +129,14 @@ async fn take(config: &NodeConfig, options: &BackupOptions, to: &Path) -> Result
     if to.exists() {
         return Err(refused("the destination already exists".to_owned()));
     }
-    let (identity, vault) = bootstrap::load(config)?;
-    let token = bootstrap::read_token(&config.data)?;
+    let (data, identity) = match &source {
+        Source::Running(config) => (config.data.as_path(), bootstrap::load(config)?.0),
+        Source::Stopped(data, _) => (
+            *data,
+            Identity::load(data).map_err(|error| unreadable(data, &error))?,
+        ),
+    };
+    let vault = Vault::new(|context| identity.derive_key(context));
     let name = to.file_name().and_then(|name| name.to_str());
     let name = name.ok_or_else(|| refused("the path has no directory name".to_owned()))?;
     let draft = to.with_file_name(format!("{name}.partial-{}", std::process::id()));
@@ -105,8 +147,22 @@ async fn take(config: &NodeConfig, options: &BackupOptions, to: &Path) -> Result
     made.and_then(|()| folder.recursive(false).create(&draft))
         .map_err(|error| refused(error.to_string()))?;
     let written = async {
-        let (manifest, left_out) =
-            receive(config, &identity, &token, &draft, options.recordings).await?;
+        let (manifest, left_out) = match &source {
+            Source::Running(config) => {
+                receive(
+                    config,
+                    &identity,
+                    &bootstrap::read_token(data)?,
+                    &draft,
+                    options.recordings,
+                )
+                .await?
+            }
+            Source::Stopped(_, store) => {
+                stopped::write(store, (data, &identity), &draft, options.recordings)
+                    .map_err(|why| unreadable(data, &why))?
+            }
+        };
         if options.recordings && left_out.roomless > 0 {
             return Err(refused(
                 "there is not enough disk space for the recordings".to_owned(),
@@ -124,7 +180,7 @@ async fn take(config: &NodeConfig, options: &BackupOptions, to: &Path) -> Result
         }
         named().map_err(|error| refused(error.to_string()))?;
         if options.key_to.is_some() {
-            backup_status::key_saved(&config.data);
+            backup_status::key_saved(data);
         }
         Ok((manifest, left_out))
     };
@@ -153,13 +209,13 @@ async fn take(config: &NodeConfig, options: &BackupOptions, to: &Path) -> Result
 
 /// Sounds that are not in a backup, although the rows speak of them.
 #[derive(Clone, Copy, Debug)]
-struct LeftOut {
+pub(crate) struct LeftOut {
     /// Recordings of calls.
-    recordings: u64,
+    pub(crate) recordings: u64,
     /// Messages in mailboxes that no machine has, or none that answers.
-    silent: u64,
+    pub(crate) silent: u64,
     /// Messages for which the disk of the backup has no room.
-    roomless: u64,
+    pub(crate) roomless: u64,
 }
 
 impl LeftOut {
@@ -215,7 +271,7 @@ fn unreachable(config: &NodeConfig, why: impl std::fmt::Display) -> Fault {
 /// Requests the backup: by plain HTTP on loopback, over TLS elsewhere.
 async fn request(
     config: &NodeConfig,
-    identity: &strowger_cluster::identity::Identity,
+    identity: &Identity,
     token: &str,
     with_recordings: bool,
 ) -> Result<ureq::Body, Fault> {
@@ -270,7 +326,7 @@ fn pipe(body: ureq::Body) -> std::io::Result<pipe::Receiver> {
 /// Requests the backup and writes it into `folder`, except for the manifest.
 async fn receive(
     config: &NodeConfig,
-    identity: &strowger_cluster::identity::Identity,
+    identity: &Identity,
     token: &str,
     folder: &Path,
     with_recordings: bool,
@@ -288,7 +344,7 @@ async fn receive(
 const PARTS: [&str; 2] = ["blobs", "messages"];
 
 /// A file being written, with its hash.
-struct Writing {
+pub(crate) struct Writing {
     path: String,
     file: File,
     hasher: blake3::Hasher,
@@ -323,7 +379,7 @@ impl Writing {
 }
 
 /// The place of the next bytes.
-enum Next {
+pub(crate) enum Next {
     /// None are expected.
     Nothing,
     /// A file that has been begun.
@@ -335,39 +391,49 @@ enum Next {
 }
 
 /// The files of a backup behind its rows, as they come.
-struct Files<'f> {
+pub(crate) struct Files<'f> {
     folder: &'f Path,
-    whole: Vec<FileHash>,
-    next: Next,
+    pub(crate) whole: Vec<FileHash>,
+    pub(crate) next: Next,
     /// Messages for which there was no room.
-    roomless: u64,
+    pub(crate) roomless: u64,
 }
 
 impl<'f> Files<'f> {
-    fn new(folder: &'f Path) -> Self {
-        Self {
+    pub(crate) fn new(folder: &'f Path) -> std::io::Result<Self> {
+        PARTS
+            .iter()
+            .try_for_each(|part| std::fs::create_dir(folder.join(part)))?;
+        Ok(Self {
             folder,
             whole: Vec::new(),
             next: Next::Nothing,
             roomless: 0,
-        }
+        })
     }
 
-    fn begin(&mut self, path: String) -> std::io::Result<()> {
+    /// Makes the names of the files durable.
+    pub(crate) fn sync(&self) -> std::io::Result<()> {
+        PARTS
+            .iter()
+            .try_for_each(|part| File::open(self.folder.join(part))?.sync_all())
+    }
+
+    pub(crate) fn begin(&mut self, path: String) -> std::io::Result<()> {
         let file = Writing::begin(self.folder, path)?;
         self.next = Next::File(Box::new(file));
         Ok(())
     }
 
     /// The present file is whole, if there is one.
-    fn end(&mut self) -> std::io::Result<()> {
+    pub(crate) fn end(&mut self) -> std::io::Result<()> {
         if let Next::File(file) = std::mem::replace(&mut self.next, Next::Nothing) {
             self.whole.push(file.finish()?);
         }
         Ok(())
     }
 
-    fn add(&mut self, bytes: &[u8]) -> Result<(), String> {
+    pub(crate) fn add(&mut self, bytes: &[u8]) -> Result<(), String> {
         if let Next::Message(id) = self.next {
             if has_room(self.folder) {
                 let begun = self.begin(format!("messages/{id}"));
@@ -435,19 +501,16 @@ async fn write_frames(
         return Err("the backup stream has no header".to_owned());
     }
     let head: Head = parse(&content)?;
-    for part in PARTS {
-        std::fs::create_dir(folder.join(part)).map_err(said)?;
-    }
     let rows_path = folder.join("rows");
     let mut rows = Some(RowsFile::create(&rows_path).map_err(said)?);
-    let mut files = Files::new(folder);
+    let mut files = Files::new(folder).map_err(said)?;
     let end: End = loop {
         let (kind, content, before) = frame(stream, &mut hasher).await?;
         if kind != Kind::Rows
             && let Some(rows) = rows.take()
         {
             rows.finish().map_err(said)?;
-            let hash = hash_file(&rows_path, "rows");
+            let hash = FileHash::of(folder, "rows");
             files.whole.push(hash.map_err(said)?);
         }
         if kind != Kind::Piece {
@@ -478,10 +541,7 @@ async fn write_frames(
             Kind::Head => return Err("duplicate header in the backup stream".to_owned()),
         }
     };
-    for part in PARTS {
-        let part = File::open(folder.join(part));
-        part.and_then(|part| part.sync_all()).map_err(said)?;
-    }
+    files.sync().map_err(said)?;
     let left_out = LeftOut {
         recordings: end.recordings,
         silent: end.silent,
@@ -504,17 +564,6 @@ fn manifest_of(head: Head, end: End, files: Vec<FileHash>) -> Manifest {
         rows: end.rows,
         files,
     }
-}
-
-/// Reads a written file back, so that the hash is that of the data on disk.
-fn hash_file(path: &Path, name: &str) -> std::io::Result<FileHash> {
-    let mut hasher = blake3::Hasher::new();
-    hasher.update_reader(File::open(path)?)?;
-    Ok(FileHash {
-        path: name.to_owned(),
-        bytes: std::fs::metadata(path)?.len(),
-        blake3: hasher.finalize().to_hex().to_string(),
-    })
 }
 
 #[cfg(test)]

@@ -101,6 +101,11 @@ async fn clean(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static 
     if !cleaning.await.map_err(|why| why.to_string())?? {
         return Ok(Some("recording audio is pending deletion"));
     }
+    // The wipe purges the log. Entries that are not archived yet would leave a gap in the recovery window.
+    let mut backup = context.continuous_backup.subscribe();
+    let archived =
+        backup.wait_for(|progress| progress.as_ref().is_none_or(|own| own.index >= upto));
+    drop(tokio::time::timeout(limits::WIPE_EVERY, archived).await);
     let wiped = context.cluster.wipe(upto).await;
     let is_clean = wiped.map_err(|why| why.to_string())?;
     Ok((!is_clean).then_some("still in use by a backup or a lagging node"))

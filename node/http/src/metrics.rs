@@ -555,6 +555,14 @@ fn seconds(ms: u64) -> String {
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
+/// Appends the lag of continuous backup.
+pub fn backup_lag(out: &mut String, lag_ms: u64) {
+    let name = "strowger_backup_lag_seconds";
+    let help = "Upper bound of the age of changes that continuous backup has not archived.";
+    head(out, name, "gauge", help);
+    line(out, name, &[], seconds(lag_ms));
+}
+
 fn queue_labels(figures: &api::Figures) -> [(&'static str, &str); 2] {
     [("tenant", &figures.tenant), ("queue", &figures.name)]
 }

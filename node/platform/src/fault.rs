@@ -49,6 +49,14 @@ pub mod code {
     pub const BACKUP_KEY: &str = "SW0116";
     /// A backup could not be restored.
     pub const RESTORE_FAILED: &str = "SW0117";
+    /// Continuous backup is behind.
+    pub const BACKUP_LAGS: &str = "SW0470";
+    /// The archive of a continuous backup has a missing or corrupt object.
+    pub const BACKUP_ARCHIVE_DAMAGED: &str = "SW0471";
+    /// The target of a restore is outside the recovery window.
+    pub const RESTORE_WINDOW: &str = "SW0472";
+    /// The archive of a continuous backup cannot be reached.
+    pub const BACKUP_ARCHIVE_UNREACHABLE: &str = "SW0473";
     /// A recovery was not forced.
     pub const RECOVER_UNFORCED: &str = "SW0118";
 
@@ -503,9 +511,11 @@ fn exit_of(code: &str) -> Exit {
         | code::NODE_FILE_UNKNOWN_KEY
         | code::NODE_FILE_VALUE
         | code::BACKUP_DAMAGED
+        | code::BACKUP_ARCHIVE_DAMAGED
         | code::BACKUP_FORMAT
         | code::REHEARSAL_INPUT
         | code::DEMO_SITE => Exit::InvalidFile,
+        code::BACKUP_ARCHIVE_UNREACHABLE => Exit::Unreachable,
         code::USAGE => Exit::Usage,
         code::NOT_FOUND => Exit::NotFound,
         code::NO_QUORUM | code::OUTCOME_UNKNOWN | code::DEMO_NODE => Exit::Unreachable,

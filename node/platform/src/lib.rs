@@ -9,12 +9,15 @@ pub mod certificate;
 pub mod clock;
 pub mod clock_offset;
 pub mod config;
+pub mod continuous_backup;
 pub mod descriptors;
 pub mod disk;
 pub mod doctor;
 pub mod durable;
 pub mod egress;
 pub mod erasure_marks;
+#[cfg(debug_assertions)]
+pub mod failpoint;
 pub mod fault;
 pub mod http_client;
 pub mod limits;

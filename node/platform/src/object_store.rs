@@ -1,4 +1,4 @@
-//! The archive of recordings: a directory or an S3 bucket of Ogg Opus files, shared by all nodes.
+//! A directory or S3 bucket that all nodes share: the recording archive, or the destination of continuous backup.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,10 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Limit of a response body that is not an object.
 const ERROR_BYTES: u64 = 64 * 1_024;
 
-/// An archive, as the node file configures it.
+/// Limit of one page of a listing, which has up to 1,000 keys.
+const LISTING_BYTES: u64 = 4 << 20;
+
+/// The recording archive, as the node file configures it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Archive {
     /// The destination.
@@ -47,6 +50,35 @@ pub struct S3 {
 }
 
 impl S3 {
+    /// ListObjectsV2, which is a GET of the bucket. Our keys need no XML escaping.
+    fn list(&self, prefix: &str) -> io::Result<Vec<String>> {
+        let mut names: Vec<String> = Vec::new();
+        loop {
+            let after = names.last().cloned();
+            let mut action = self.bucket.get_object(Some(&self.credentials), "");
+            action.query_mut().insert("list-type", "2");
+            action.query_mut().insert("prefix", prefix);
+            if let Some(after) = &after {
+                action
+                    .query_mut()
+                    .insert("start-after", format!("{prefix}{after}"));
+            }
+            let page = self.request(Method::GET, &action, &[], LISTING_BYTES)?;
+            let page = String::from_utf8_lossy(&page);
+            let keys = page
+                .split("<Key>")
+                .skip(1)
+                .filter_map(|rest| rest.split_once("</Key>")?.0.strip_prefix(prefix));
+            names.extend(keys.map(str::to_owned));
+            if page.contains("<IsTruncated>false<") {
+                return Ok(names);
+            }
+            if !page.contains("<IsTruncated>true<") || names.last() <= after.as_ref() {
+                return Err(io::Error::other("invalid response to ListObjectsV2"));
+            }
+        }
+    }
+
     /// Returns the response body. Errors omit the URL, which has the signature.
     fn request<'a>(
         &self,
@@ -104,6 +136,95 @@ fn path(root: &Path, name: &str) -> io::Result<PathBuf> {
     Ok(root.join(name))
 }
 
+/// These methods block. They fail if the store is unavailable or refuses the request.
+impl Backend {
+    /// The directory or bucket URL, for messages.
+    pub fn location(&self) -> String {
+        match self {
+            Self::Directory(root) => root.display().to_string(),
+            Self::S3(s3) => format!("s3://{}", s3.bucket.name()),
+        }
+    }
+
+    /// Stores an object that has a single writer.
+    fn put(&self, name: &str, content: &[u8]) -> io::Result<()> {
+        match self {
+            Self::Directory(root) => {
+                durable::write(&path(root, name)?, content)?;
+                std::fs::File::open(root)?.sync_all()
+            }
+            Self::S3(s3) => {
+                let action = s3.bucket.put_object(Some(&s3.credentials), name);
+                s3.request(Method::PUT, &action, content, 0).map(drop)
+            }
+        }
+    }
+
+    /// Stores an object atomically, even if several nodes write it at once. A crash may leave `NAME~…` behind.
+    pub fn replace(&self, name: &str, content: &[u8]) -> io::Result<()> {
+        let Self::Directory(root) = self else {
+            return self.put(name, content);
+        };
+        let draft = path(root, &format!("{name}~{:x}", rand::random::<u64>()))?;
+        let is_new = !draft.parent().is_some_and(Path::is_dir);
+        durable::write(&draft, content)?;
+        std::fs::rename(&draft, root.join(name))?;
+        let changed = if is_new { name.split('/').count() } else { 1 };
+        let mut directories = draft.ancestors().skip(1).take(changed);
+        directories.try_for_each(|directory| std::fs::File::open(directory)?.sync_all())
+    }
+
+    /// Reads an object. A missing one gives [`io::ErrorKind::NotFound`].
+    pub fn get(&self, name: &str, bytes_max: u64) -> io::Result<Vec<u8>> {
+        match self {
+            Self::Directory(root) => std::fs::read(path(root, name)?),
+            Self::S3(s3) => {
+                let action = s3.bucket.get_object(Some(&s3.credentials), name);
+                s3.request(Method::GET, &action, &[], bytes_max)
+            }
+        }
+    }
+
+    /// The names of the objects in `directory`, relative to it and in no particular order.
+    pub fn list(&self, directory: &str) -> io::Result<Vec<String>> {
+        match self {
+            Self::Directory(root) => match std::fs::read_dir(path(root, directory)?) {
+                Ok(files) => files
+                    .map(|file| Ok(file?.file_name().to_string_lossy().into_owned()))
+                    .collect(),
+                Err(why) => unless_missing(why).map(|()| Vec::new()),
+            },
+            Self::S3(s3) => s3.list(&format!("{directory}/")),
+        }
+    }
+
+    /// Deletes an object, if it exists.
+    pub fn delete(&self, name: &str) -> io::Result<()> {
+        match self {
+            Self::Directory(root) => {
+                let path = path(root, name)?;
+                // An interrupted write leaves this file.
+                std::fs::remove_file(path.with_extension("part")).or_else(unless_missing)?;
+                std::fs::remove_file(path).or_else(unless_missing)
+            }
+            Self::S3(s3) => {
+                let action = s3.bucket.delete_object(Some(&s3.credentials), name);
+                s3.request(Method::DELETE, &action, &[], 0)
+                    .map(drop)
+                    .or_else(unless_missing)
+            }
+        }
+    }
+}
+
+fn unless_missing(why: io::Error) -> io::Result<()> {
+    if why.kind() == io::ErrorKind::NotFound {
+        Ok(())
+    } else {
+        Err(why)
+    }
+}
+
 impl Archive {
     async fn blocking<T: Send + 'static>(
         self: &Arc<Self>,
@@ -119,21 +240,8 @@ impl Archive {
     /// # Errors
     /// The store is unavailable, or refuses it.
     pub async fn put(self: &Arc<Self>, name: &str, content: Vec<u8>) -> io::Result<()> {
-        self.blocking(name, move |backend, name| match backend {
-            Backend::Directory(root) => {
-                durable::write(&path(root, name)?, &content)?;
-                std::fs::File::open(root)?.sync_all()
-            }
-            Backend::S3(s3) => s3
-                .request(
-                    Method::PUT,
-                    &s3.bucket.put_object(Some(&s3.credentials), name),
-                    &content,
-                    0,
-                )
-                .map(drop),
-        })
-        .await
+        self.blocking(name, move |backend, name| backend.put(name, &content))
+            .await
     }
 
     /// Reads an object and verifies its checksum.
@@ -143,15 +251,7 @@ impl Archive {
     pub async fn get(self: &Arc<Self>, object: &ArchiveObject) -> io::Result<Vec<u8>> {
         let (bytes, checksum) = (object.bytes, object.blake3.clone());
         self.blocking(&object.name, move |backend, name| {
-            let content = match backend {
-                Backend::Directory(root) => std::fs::read(path(root, name)?)?,
-                Backend::S3(s3) => s3.request(
-                    Method::GET,
-                    &s3.bucket.get_object(Some(&s3.credentials), name),
-                    &[],
-                    bytes,
-                )?,
-            };
+            let content = backend.get(name, bytes)?;
             if blake3::hash(&content).to_hex().as_str() != checksum {
                 return Err(io::Error::new(
                     io::ErrorKind::InvalidData,
@@ -168,30 +268,6 @@ impl Archive {
     /// # Errors
     /// The store is unavailable, or refuses it.
     pub async fn delete(self: &Arc<Self>, name: &str) -> io::Result<()> {
-        let unless_missing = |why: io::Error| {
-            if why.kind() == io::ErrorKind::NotFound {
-                Ok(())
-            } else {
-                Err(why)
-            }
-        };
-        self.blocking(name, move |backend, name| match backend {
-            Backend::Directory(root) => {
-                let path = path(root, name)?;
-                // An interrupted write leaves this file.
-                std::fs::remove_file(path.with_extension("part")).or_else(unless_missing)?;
-                std::fs::remove_file(path).or_else(unless_missing)
-            }
-            Backend::S3(s3) => s3
-                .request(
-                    Method::DELETE,
-                    &s3.bucket.delete_object(Some(&s3.credentials), name),
-                    &[],
-                    0,
-                )
-                .map(drop)
-                .or_else(unless_missing),
-        })
-        .await
+        self.blocking(name, Backend::delete).await
     }
 }

@@ -63,6 +63,7 @@ use strowger_lookup::LookUps;
 use strowger_platform::alarms::Conditions;
 use strowger_platform::blobs::Blobs;
 use strowger_platform::certificate::Certificates;
+use strowger_platform::continuous_backup::Progress;
 use strowger_platform::http_client::Credential;
 use strowger_platform::object_store::Archive;
 use strowger_platform::secrets::Vault;
@@ -224,6 +225,8 @@ pub struct NodeContext {
     pub stop: CancellationToken,
     /// Backups are taken one at a time.
     pub backups: Arc<tokio::sync::Semaphore>,
+    /// The progress of continuous backup; `None` unless the node file configures it.
+    pub continuous_backup: tokio::sync::watch::Sender<Option<Progress>>,
     /// Files with all data of a person are written a few at a time.
     pub person_files: Arc<tokio::sync::Semaphore>,
     /// Imports run one at a time.
@@ -353,6 +356,7 @@ impl NodeContext {
             without_mail: AtomicBool::new(false),
             stop: CancellationToken::new(),
             backups: Arc::new(tokio::sync::Semaphore::new(1)),
+            continuous_backup: tokio::sync::watch::Sender::new(None),
             person_files: Arc::new(tokio::sync::Semaphore::new(limits::PERSON_FILES_MAX)),
             imports: tokio::sync::Semaphore::new(1),
             readers: event_readers::Readers::default(),

@@ -220,6 +220,7 @@ pub(super) fn cluster(backup_at: Option<&str>) -> Cluster {
         timezone: "UTC".to_owned(),
         country: String::new(),
         backup_at: backup_at.map(str::to_owned),
+        continuous_backup: None,
         key_saved: true,
         recordings_lost: 0,
         messages_lost: 0,

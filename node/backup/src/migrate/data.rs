@@ -1,6 +1,5 @@
 //! Migrates a data directory. The node keeps its number, CA and admin token, and becomes the only member.
 
-use std::cell::RefCell;
 use std::path::Path;
 
 use strowger_cluster::identity::{self, Identity};
@@ -54,7 +53,8 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Faul
         identity: &identity,
         rows: &file,
         taken,
-        first: &RefCell::new(vec![encode_command(&Command::Refounded)]),
+        added: &[],
+        first: &[encode_command(&Command::Refounded)],
         // The downtime is not talk time of the calls that were in progress.
         is_backdated: true,
     };

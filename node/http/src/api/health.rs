@@ -158,6 +158,9 @@ pub async fn metrics(State(context): Shared) -> impl IntoResponse {
         // The allocator is built with statistics, so this does not fail.
         memory: memory::read().unwrap_or_default(),
     });
+    if let Some(progress) = &*context.continuous_backup.borrow() {
+        crate::metrics::backup_lag(&mut body, progress.lag_ms());
+    }
     crate::metrics::channels::append(&mut body, &context.state.read(), now);
     let kind = "text/plain; version=0.0.4; charset=utf-8";
     ([(header::CONTENT_TYPE, kind)], body)

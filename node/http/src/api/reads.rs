@@ -62,6 +62,11 @@ pub async fn cluster(State(context): Shared) -> Json<api::Cluster> {
     } else {
         let lost = state.messages.values().filter(|row| row.is_message());
         let lost = lost.filter(|row| has_lost_sound(row, &messages)).count();
+        cluster.continuous_backup = context
+            .continuous_backup
+            .borrow()
+            .as_ref()
+            .map(|progress| progress.view());
         cluster.recordings_lost = recordings;
         cluster.messages_lost = u64::try_from(lost).unwrap_or(u64::MAX);
     }

@@ -187,6 +187,7 @@ fn named(text: &str) -> BTreeSet<&str> {
 #[test]
 fn alerts_and_dashboard_use_metrics_that_exist() {
     let mut exported = sample();
+    backup_lag(&mut exported, 0);
     channels::append(&mut exported, &Default::default(), Default::default());
     let exported = named(&exported);
     let files = [

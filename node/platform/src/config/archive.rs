@@ -1,15 +1,20 @@
-//! The `[archive]` section of the node file.
+//! The `[archive]` and `[backup]` sections of the node file, which both name a directory or an S3 bucket.
 
 use std::path::Path;
+use std::time::Duration;
 
 use rusty_s3::{Bucket, Credentials, UrlStyle};
 
+use crate::continuous_backup::Settings;
 use crate::fault::{Fault, code};
 use crate::http_client::authorities;
 use crate::object_store::{Archive, Backend, S3};
 use crate::toml_reader::{At, Section};
 
 const AFTER_DAYS: u64 = 30;
+const RETAIN_DAYS: u64 = 7;
+/// Also the maximum: a failover of the backup writer takes up to four intervals, and must fit into the RPO of 60 s.
+const INTERVAL_S: u64 = 10;
 const S3_KEYS: [&str; 5] = [
     "bucket",
     "region",
@@ -18,14 +23,46 @@ const S3_KEYS: [&str; 5] = [
     "ca_file",
 ];
 
-fn invalid(place: &str, what: &str, next: &str) -> Fault {
-    Fault::new(code::NODE_FILE_VALUE, format!("[archive]: {what}"), next).at(place.to_owned())
+fn invalid(name: &str, place: &str, what: &str, next: &str) -> Fault {
+    Fault::new(code::NODE_FILE_VALUE, format!("[{name}]: {what}"), next).at(place.to_owned())
 }
 
 pub(super) fn read(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<Archive>, Fault> {
     let after_days = section
         .number("after_days", 0..=36_500)?
         .map_or(AFTER_DAYS, |days| days.value);
+    let backend = read_backend("archive", section, folder, after_days != AFTER_DAYS)?;
+    Ok(backend.map(|backend| Archive {
+        backend,
+        after_days,
+    }))
+}
+
+pub(super) fn read_backup(
+    section: &mut Section<'_, '_>,
+    folder: &Path,
+) -> Result<Option<Settings>, Fault> {
+    let retain_days = section
+        .number("retain_days", 1..=90)?
+        .map_or(RETAIN_DAYS, |days| days.value);
+    let interval_s = section
+        .number("interval_s", 1..=INTERVAL_S)?
+        .map_or(INTERVAL_S, |seconds| seconds.value);
+    let is_required = (retain_days, interval_s) != (RETAIN_DAYS, INTERVAL_S);
+    let backend = read_backend("backup", section, folder, is_required)?;
+    Ok(backend.map(|backend| Settings {
+        backend,
+        retain_days,
+        interval: Duration::from_secs(interval_s),
+    }))
+}
+
+fn read_backend(
+    name: &str,
+    section: &mut Section<'_, '_>,
+    folder: &Path,
+    is_required: bool,
+) -> Result<Option<Backend>, Fault> {
     let mut text = |key| Ok::<_, Fault>(section.text(key)?.filter(|text| !text.value.is_empty()));
     let (directory, endpoint) = (text("directory")?, text("endpoint")?);
     let mut s3 = S3_KEYS.map(|_| None);
@@ -36,29 +73,29 @@ pub(super) fn read(section: &mut Section<'_, '_>, folder: &Path) -> Result<Optio
     section.only([])?;
     let has_s3_keys = s3.iter().any(Option::is_some);
     let backend = match (directory, endpoint) {
-        (None, None) if !has_s3_keys && after_days == AFTER_DAYS => return Ok(None),
+        (None, None) if !has_s3_keys && !is_required => return Ok(None),
         (Some(directory), None) if !has_s3_keys => Backend::Directory(folder.join(directory.value)),
-        (None, Some(endpoint)) => Backend::S3(Box::new(read_s3(&endpoint, s3, folder)?)),
+        (None, Some(endpoint)) => Backend::S3(Box::new(read_s3(name, &endpoint, s3, folder)?)),
         _ => {
             let next = "set either `directory`, or `endpoint` with the S3 keys";
             return Err(invalid(
+                name,
                 &section.place(),
-                "exactly one archive destination is required",
+                &format!("exactly one {name} destination is required"),
                 next,
             ));
         }
     };
-    Ok(Some(Archive {
-        backend,
-        after_days,
-    }))
+    Ok(Some(backend))
 }
 
 fn read_s3(
+    name: &str,
     endpoint: &At<String>,
     keys: [Option<At<String>>; 5],
     folder: &Path,
 ) -> Result<S3, Fault> {
+    let invalid = |place: &str, what: &str, next: &str| invalid(name, place, what, next);
     let [
         Some(bucket),
         region,

@@ -80,6 +80,8 @@ pub struct NodeConfig {
     pub tls: Option<Tls>,
     /// The archive of recordings, if there is one.
     pub archive: Option<Archive>,
+    /// Continuous backup, if it has a destination.
+    pub backup: Option<crate::continuous_backup::Settings>,
     /// The proxy for outbound HTTP; `None` = the environment's.
     pub proxy: Option<ProxySettings>,
     /// The identity provider for single sign-on, if there is one.
@@ -312,6 +314,7 @@ fn read(
     let mut archive = root
         .section("archive")?
         .unwrap_or_else(|| empty("[archive]"));
+    let mut backup = root.section("backup")?.unwrap_or_else(|| empty("[backup]"));
     let mut proxy = root.section("proxy")?.unwrap_or_else(|| empty("[proxy]"));
     let oidc = root.section("oidc")?.unwrap_or_else(|| empty("[oidc]"));
     let config = NodeConfig {
@@ -328,6 +331,7 @@ fn read(
         mail: read_mail(&mut mail, folder)?,
         tls: read_tls(&mut tls, folder)?,
         archive: archive::read(&mut archive, folder)?,
+        backup: archive::read_backup(&mut backup, folder)?,
         proxy: outbound::read_proxy(&mut proxy, folder)?,
         oidc: oidc::read(oidc, folder)?,
     };
@@ -337,6 +341,7 @@ fn read(
     mail.finish()?;
     tls.finish()?;
     archive.finish()?;
+    backup.finish()?;
     proxy.finish()?;
     Ok(config)
 }

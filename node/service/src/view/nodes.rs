@@ -225,6 +225,7 @@ pub fn cluster(
         backup_at: backups::newest(state).map(TimeMs::rfc3339),
         key_saved: state.meta.key_saved,
         // Known to the node, not to the state.
+        continuous_backup: None,
         recordings_lost: 0,
         messages_lost: 0,
         service_addresses: service_addresses(state, reach),

@@ -1,0 +1,32 @@
+//! The check of continuous backup: its lag and recovery window.
+
+use jiff::tz::TimeZone;
+use strowger_api::{Alarm, Cluster};
+
+use super::{Check, Outcome, check, with_remedy};
+use crate::text;
+
+/// `None` if continuous backup is not configured.
+pub(super) fn run(cluster: &Cluster, alarms: &[Alarm], zone: &TimeZone) -> Option<Check> {
+    let name = "continuous backup";
+    let found =
+        |text: &str, outcome| check(name, &[text.to_owned()], String::new()).counts_as(outcome);
+    for (code, outcome) in [("SW0470", Outcome::Wrong), ("SW0471", Outcome::Warning)] {
+        if let Some(alarm) = with_remedy(alarms, code).first() {
+            return Some(found(alarm, outcome));
+        }
+    }
+    let backup = cluster.continuous_backup.as_ref()?;
+    let (Some(from), Some(to)) = (&backup.earliest_at, &backup.latest_at) else {
+        return Some(found("no base backup is confirmed yet", Outcome::Unknown));
+    };
+    if !cluster.key_saved {
+        let advice = "the archive cannot be restored without the backup key, which has not been exported: run \
+                      `strowgerd backup --to DIR --key-to FILE` and store FILE separately";
+        return Some(found(advice, Outcome::Warning));
+    }
+    let (from, to) = (text::local(from, zone), text::local(to, zone));
+    let lag = backup.lag_ms.div_ceil(1_000);
+    let window = format!("restorable from {from} to {to}; at most {lag} s behind");
+    Some(check(name, &[], window).needs_quorum(alarms))
+}

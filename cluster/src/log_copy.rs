@@ -1,0 +1,84 @@
+//! Reads committed log entries for a continuous backup.
+
+use openraft::EntryPayload;
+use openraft::entry::RaftEntry;
+use serde::{Deserialize, Serialize};
+use strowger_port::Proposal;
+
+use crate::cluster::Cluster;
+use crate::copy::Taken;
+use crate::error::StoreError;
+use crate::raft::{Entry, LogId, Payload};
+
+/// A log entry with commands for the state machine.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogEntry {
+    /// Its log index.
+    pub index: u64,
+    /// The leader's timestamp.
+    pub stamp_ms: u64,
+    /// The commands.
+    pub proposals: Vec<Proposal>,
+}
+
+impl LogEntry {
+    /// `None` for elections, membership changes and join tokens, which a restore discards.
+    pub(crate) fn of(entry: &Entry) -> Option<Self> {
+        let EntryPayload::Normal(data) = &entry.payload else {
+            return None;
+        };
+        match &*data.0 {
+            Payload::Batch {
+                stamp_ms,
+                proposals,
+            } => Some(Self {
+                index: entry.index(),
+                stamp_ms: *stamp_ms,
+                proposals: proposals.clone(),
+            }),
+            Payload::Own { .. } => None,
+        }
+    }
+}
+
+impl Taken {
+    pub(crate) fn of(id: LogId) -> Self {
+        Self {
+            term: id.leader_id.term,
+            leader: id.leader_id.node_id,
+            index: id.index,
+        }
+    }
+}
+
+impl Cluster {
+    /// Reads from `first` towards `last`, which must be applied: at least one entry, and at most `bytes_max`. Returns
+    /// them with the position reached, or `None` if this node's log lacks `first`. Blocks.
+    ///
+    /// # Errors
+    /// [`StoreError`] if an entry is corrupt.
+    pub fn read_log(
+        &self,
+        first: u64,
+        last: u64,
+        bytes_max: usize,
+    ) -> Result<Option<(Vec<LogEntry>, Taken)>, StoreError> {
+        let entries = self.log().read(first, last + 1, bytes_max)?;
+        // A purge may run concurrently.
+        let is_contiguous = (first..)
+            .zip(&entries)
+            .all(|(index, entry)| entry.index() == index);
+        let reached = entries.last().filter(|_| is_contiguous);
+        Ok(reached.map(|last| {
+            (
+                entries.iter().filter_map(LogEntry::of).collect(),
+                Taken::of(last.log_id()),
+            )
+        }))
+    }
+
+    /// A counter of the bytes appended to this node's log.
+    pub fn log_bytes_written(&self) -> u64 {
+        self.log().bytes_written()
+    }
+}

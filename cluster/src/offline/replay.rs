@@ -1,0 +1,187 @@
+//! Applies log entries without Raft: to a base backup in a scratch store, or in memory on top of a stopped node's rows.
+//!
+//! Errors are sentences for the operator. After one from [`Replay::apply`], the machine and the pending writes may be
+//! those of half an entry.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+
+use rocksdb::WriteBatch;
+use strowger_port::{Machine, Meta, RowsRead, Table};
+
+use super::RawStore;
+use crate::error::StoreError;
+use crate::log_copy::LogEntry;
+use crate::raft::Entry;
+use crate::raft::machine::Applied;
+use crate::raft::snapshot::Chunk;
+use crate::store::keys::GroupId;
+use crate::store::{Overlay, Store, StoredRows, decode};
+
+/// Rows read at once.
+const PAGE: usize = 256;
+
+/// A machine and its rows.
+pub struct Replay {
+    machine: Box<dyn Machine>,
+    stored: StoredRows,
+    overlay: Overlay,
+}
+
+/// Which rows of a replay to read.
+#[derive(Clone, Copy, Debug)]
+pub enum AsOf {
+    /// Those of the last [`Replay::commit`].
+    Committed,
+    /// Those after the last applied entry.
+    Applied,
+}
+
+impl Replay {
+    /// Creates an empty store in `directory`.
+    ///
+    /// # Errors
+    /// The directory is not writable.
+    pub fn scratch(directory: &Path, machine: Box<dyn Machine>) -> Result<Self, String> {
+        let store = Store::open(directory).map_err(|error| error.to_string())?;
+        Ok(Self::on(StoredRows::new(store, GroupId::FIRST), machine))
+    }
+
+    /// Starts from a stopped node's rows. They are read-only, so it cannot commit.
+    pub fn stopped(node: &RawStore, machine: Box<dyn Machine>) -> Self {
+        Self::on(StoredRows::new(node.store.clone(), GroupId::FIRST), machine)
+    }
+
+    fn on(stored: StoredRows, machine: Box<dyn Machine>) -> Self {
+        Self {
+            machine,
+            overlay: Overlay::new(stored.clone()),
+            stored,
+        }
+    }
+
+    /// Stores the result of [`crate::copy::CopiedRows::encoded`].
+    ///
+    /// # Errors
+    /// The rows cannot be decoded or written.
+    pub fn add_rows(&mut self, encoded: &[u8]) -> Result<(), String> {
+        let chunk: Chunk = decode("rows", encoded).map_err(|error| error.to_string())?;
+        let (store, mut batch) = (self.stored.store(), WriteBatch::default());
+        for (key, value) in &chunk.rows {
+            store.put(&mut batch, chunk.family, key, value);
+        }
+        store
+            .write_unlogged(batch)
+            .map_err(|error| error.to_string())
+    }
+
+    /// Discards the pending writes, and loads the machine from the stored rows.
+    ///
+    /// # Errors
+    /// The rows are corrupt, or of a newer feature level.
+    pub fn load(&mut self) -> Result<(), String> {
+        self.overlay = Overlay::new(self.stored.clone());
+        self.machine.restore(&self.stored);
+        self.check_reads()?;
+        self.machine
+            .beyond(&[])
+            .map_or(Ok(()), |level| Err(StoreError::Beyond(level).to_string()))
+    }
+
+    /// Applies an entry. Its writes stay pending.
+    ///
+    /// # Errors
+    /// It panics, reads a corrupt row, or needs a newer feature level.
+    pub fn apply(&mut self, entry: &LogEntry) -> Result<(), String> {
+        if let Some(level) = self.machine.beyond(&entry.proposals) {
+            return Err(StoreError::Beyond(level).to_string());
+        }
+        let meta = Meta {
+            index: entry.index,
+            stamp_ms: entry.stamp_ms,
+        };
+        let applying = AssertUnwindSafe(|| {
+            self.machine
+                .apply(&mut self.overlay, meta, &entry.proposals)
+        });
+        catch_unwind(applying).map_err(|_| format!("log entry {} panics", entry.index))?;
+        self.machine.published(entry.index);
+        self.check_reads()
+    }
+
+    /// Stores the pending writes.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn commit(&mut self) -> Result<(), String> {
+        let mut batch = WriteBatch::default();
+        self.overlay.drain_into(&mut batch);
+        self.stored
+            .store()
+            .write_unlogged(batch)
+            .map_err(|error| error.to_string())
+    }
+
+    /// The rows. A read error is reported by the next [`Replay::for_each`].
+    pub fn rows(&self, as_of: AsOf) -> &dyn RowsRead {
+        match as_of {
+            AsOf::Committed => &self.stored,
+            AsOf::Applied => &self.overlay,
+        }
+    }
+
+    /// Visits every row of these tables.
+    ///
+    /// # Errors
+    /// A row is corrupt, or `visit` fails.
+    pub fn for_each(
+        &self,
+        as_of: AsOf,
+        tables: &[Table],
+        mut visit: impl FnMut(Table, &[u8], Vec<u8>) -> Result<(), String>,
+    ) -> Result<(), String> {
+        for &table in tables {
+            let mut after: Option<Vec<u8>> = None;
+            loop {
+                let page = self.rows(as_of).scan(table, &[], after.as_deref(), PAGE);
+                self.check_reads()?;
+                let Some((last, _)) = page.last() else { break };
+                after = Some(last.clone());
+                page.into_iter()
+                    .try_for_each(|(key, value)| visit(table, &key, value))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_reads(&self) -> Result<(), String> {
+        self.stored.store().fault().words().map_or(Ok(()), Err)
+    }
+}
+
+impl RawStore {
+    /// The log entries that the rows do not reflect. The stored commit index lags, so any of them may have
+    /// been acknowledged.
+    ///
+    /// # Errors
+    /// [`StoreError`] if the log is corrupt, has a gap or is in an older format.
+    pub fn unapplied(&self) -> Result<Vec<LogEntry>, StoreError> {
+        let invalid = |why: String| StoreError::Format {
+            what: "the log",
+            why,
+        };
+        let applied: Applied = decode("applied position", &self.applied()?)?;
+        let last = applied
+            .log_id
+            .ok_or_else(|| invalid("no entry has been applied yet".to_owned()))?;
+        let mut entries = Vec::new();
+        for (index, bytes) in (last.index + 1..).zip(self.entries_after(last.index)) {
+            let entry: Entry = decode("log entry", &bytes?)?;
+            if entry.log_id.index != index {
+                return Err(invalid(format!("entry {index} is missing")));
+            }
+            entries.extend(LogEntry::of(&entry));
+        }
+        Ok(entries)
+    }
+}

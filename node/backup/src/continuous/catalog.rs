@@ -1,0 +1,387 @@
+//! What a timeline holds, judged by its head and the names of its objects: recovery windows, lost objects, and where
+//! in the log a time lies.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use strowger_core::time::TimeMs;
+use strowger_platform::fault::{Fault, code};
+
+use super::head::{Base, Checkpoint, Head};
+use super::repository::{Repository, fields, is_damage};
+
+/// A checkpoint this close to a time shows that the cluster's clock ran through it, instead of stepping over it.
+const NEAR_MS: u64 = 60_000;
+
+/// A log segment, as its name describes it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Segment {
+    pub(super) first: u64,
+    /// Without time and hash if a backlog was split here.
+    pub(super) end: Checkpoint,
+}
+
+impl Segment {
+    pub(super) fn name(self) -> String {
+        let Checkpoint { index, at, hash } = self.end;
+        format!("log/{:012}-{index:012}-{}-{hash}", self.first, at.0)
+    }
+
+    fn parse(name: &str) -> Option<Self> {
+        let [first, index, at, hash] = fields(name)?;
+        Some(Self {
+            first,
+            end: Checkpoint {
+                index,
+                at: TimeMs(at),
+                hash,
+            },
+        })
+    }
+}
+
+/// The state to restore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Target {
+    Latest,
+    Time(TimeMs),
+    Entry(u64),
+}
+
+/// Two checkpoints, which may be the same.
+pub(super) type Span = (Checkpoint, Checkpoint);
+
+/// The contents of a timeline.
+pub(crate) struct Catalog {
+    pub(super) timeline: Repository,
+    pub(super) head: Head,
+    /// Why the current head is unreadable. `head` is then an older copy, and the end of the log is unknown.
+    pub(super) head_lost: Option<String>,
+    /// Ordered by their last entry. They may overlap.
+    pub(super) segments: Vec<Segment>,
+    pub(super) checkpoints: BTreeMap<u64, Checkpoint>,
+    base_parts: BTreeSet<String>,
+    other_timelines: Vec<u64>,
+}
+
+/// The fault for an error of the archive.
+pub(super) fn unreadable(why: io::Error) -> Fault {
+    if is_damage(&why) {
+        damaged(why.to_string())
+    } else if why.kind() == io::ErrorKind::Unsupported {
+        Fault::new(
+            code::BACKUP_FORMAT,
+            why.to_string(),
+            "restore it with that version",
+        )
+    } else {
+        Fault::new(
+            code::BACKUP_ARCHIVE_UNREACHABLE,
+            why.to_string(),
+            "check the backup storage and [backup] in the node file, and retry",
+        )
+    }
+}
+
+pub(super) fn damaged(what: String) -> Fault {
+    let next =
+        "recover the object from a copy of the archive, or restore another time with --until";
+    Fault::new(code::BACKUP_ARCHIVE_DAMAGED, what, next)
+}
+
+impl Catalog {
+    /// Opens the `wanted` timeline, or the current one.
+    pub(crate) fn open(archive: &Repository, wanted: Option<u64>) -> Result<Self, Fault> {
+        let (current, lost) = match archive.head(None) {
+            Ok(head) => (Some(head), None),
+            Err(why) if is_damage(&why) => (None, Some(why.to_string())),
+            Err(why) => return Err(unreadable(why)),
+        };
+        let mut all = archive.timelines().map_err(unreadable)?;
+        all.extend(current.as_ref().map(|head| head.timeline));
+        all.sort_unstable();
+        all.dedup();
+        let Some(&newest) = all.last() else {
+            let next = "check the destination, and specify the key of the cluster that wrote to it";
+            return Err(Fault::new(
+                code::BACKUP_KEY,
+                "there is no continuous backup for this key",
+                next,
+            )
+            .at(archive.location()));
+        };
+        let number = wanted.unwrap_or(newest);
+        if !all.contains(&number) {
+            return Err(Fault::new(
+                code::RESTORE_WINDOW,
+                format!("there is no timeline {number}"),
+                format!("choose one of {all:?}"),
+            ));
+        }
+        let head = match current.filter(|head| head.timeline == number) {
+            Some(head) => head,
+            None => archive.head(Some(number)).map_err(unreadable)?,
+        };
+        all.retain(|other| *other != number);
+        Ok(Self {
+            head_lost: lost.filter(|_| number == newest),
+            other_timelines: all,
+            ..Self::of(archive.timeline(number), head).map_err(unreadable)?
+        })
+    }
+
+    pub(super) fn of(timeline: Repository, head: Head) -> io::Result<Self> {
+        let start = head.bases.first().map_or(u64::MAX, |base| base.point.index);
+        let mut segments: Vec<Segment> = timeline
+            .list("log")?
+            .iter()
+            .filter_map(|name| Segment::parse(name))
+            .collect();
+        segments.retain(|segment| segment.end.index > start);
+        segments.sort_by_key(|segment| (segment.end.index, segment.first));
+        let ends = segments
+            .iter()
+            .map(|segment| segment.end)
+            .filter(|end| end.hash != 0);
+        let points = ends
+            .chain(head.bases.iter().map(|base| base.point))
+            .chain([head.point]);
+        Ok(Self {
+            checkpoints: points.map(|point| (point.index, point)).collect(),
+            base_parts: timeline
+                .list("base")?
+                .iter()
+                .map(|name| format!("base/{name}"))
+                .collect(),
+            timeline,
+            head,
+            head_lost: None,
+            segments,
+            other_timelines: Vec::new(),
+        })
+    }
+
+    /// The cluster's id, its name and the site's time zone.
+    pub(crate) fn cluster(&self) -> (&str, &str, &str) {
+        (&self.head.cluster, &self.head.name, &self.head.timezone)
+    }
+
+    /// Prints the recovery windows, and fails if objects are missing.
+    pub(crate) fn print(&self) -> Result<(), Fault> {
+        let head = &self.head;
+        println!(
+            "archive cluster={} timeline={} bases={} segments={} location={}",
+            head.cluster,
+            head.timeline,
+            head.bases.len(),
+            self.segments.len(),
+            self.timeline.location()
+        );
+        for (from, to) in self.windows() {
+            println!(
+                "window from={} until={} entries={}-{}",
+                from.at,
+                self.valid_until(to),
+                from.index,
+                to.index
+            );
+        }
+        for other in &self.other_timelines {
+            println!("the archive also has timeline {other}: see it with --timeline {other}");
+        }
+        match self.losses() {
+            losses if !losses.is_empty() => {
+                Err(damaged(losses.join("; ")).at(self.timeline.location()))
+            }
+            _ if head.bases.is_empty() => Err(self.outside(Target::Latest)),
+            _ => Ok(()),
+        }
+    }
+
+    /// The last checkpoint. A writer may have died between a segment and the head.
+    pub(super) fn last(&self) -> Checkpoint {
+        self.checkpoints
+            .values()
+            .next_back()
+            .copied()
+            .unwrap_or(self.head.point)
+    }
+
+    /// The time until which the state at `point` is known to have lasted.
+    pub(super) fn valid_until(&self, point: Checkpoint) -> TimeMs {
+        if point == self.head.point {
+            self.head.until
+        } else {
+            point.at
+        }
+    }
+
+    /// The segments with entries after `index`.
+    fn after(&self, index: u64) -> &[Segment] {
+        &self.segments[self
+            .segments
+            .partition_point(|segment| segment.end.index <= index)..]
+    }
+
+    /// The segments that contain the entry after `index`.
+    pub(super) fn continuations(&self, index: u64) -> impl Iterator<Item = Segment> {
+        self.after(index)
+            .iter()
+            .copied()
+            .filter(move |segment| segment.first <= index + 1)
+    }
+
+    /// The last entry that follows `index` without a hole.
+    fn reach(&self, mut index: u64) -> u64 {
+        while let Some(segment) = self.continuations(index).next() {
+            index = segment.end.index;
+        }
+        index
+    }
+
+    /// The end and the description of the hole after `index`.
+    pub(super) fn hole(&self, index: u64) -> (u64, String) {
+        let (last, place) = match self.after(index).iter().min_by_key(|segment| segment.first) {
+            Some(next) => (
+                next.first.saturating_sub(1),
+                format!("before {}", next.name()),
+            ),
+            None => (self.last().index, "at the end of the log".to_owned()),
+        };
+        (
+            last,
+            format!("log entries {} to {last} are missing {place}", index + 1),
+        )
+    }
+
+    fn missing_part(&self, base: &Base) -> Option<String> {
+        (1..=base.parts)
+            .map(|part| base.part(part))
+            .find(|name| !self.base_parts.contains(name))
+    }
+
+    /// Describes the objects that were written, and are missing.
+    pub(super) fn losses(&self) -> Vec<String> {
+        let parts = self
+            .head
+            .bases
+            .iter()
+            .filter_map(|base| self.missing_part(base));
+        let mut losses: Vec<String> = self
+            .head_lost
+            .iter()
+            .cloned()
+            .chain(parts.map(|name| format!("{name} is missing")))
+            .collect();
+        let mut index = self.reach(
+            self.head
+                .bases
+                .first()
+                .map_or(u64::MAX, |base| base.point.index),
+        );
+        while index < self.last().index {
+            let gap = self
+                .head
+                .gaps
+                .iter()
+                .find(|gap| (gap.0..=gap.1).contains(&(index + 1)));
+            let (last, hole) = self.hole(index);
+            losses.extend(gap.is_none().then_some(hole));
+            index = self.reach(gap.map_or(last, |gap| gap.1));
+        }
+        losses
+    }
+
+    /// The restorable spans, oldest first.
+    pub(super) fn windows(&self) -> Vec<Span> {
+        let mut windows: Vec<Span> = Vec::new();
+        for base in self
+            .head
+            .bases
+            .iter()
+            .filter(|base| self.missing_part(base).is_none())
+        {
+            if windows
+                .last()
+                .is_none_or(|(_, end)| end.index < base.point.index)
+            {
+                let end = self
+                    .checkpoints
+                    .range(..=self.reach(base.point.index))
+                    .next_back();
+                windows.push((base.point, end.map_or(base.point, |(_, end)| *end)));
+            }
+        }
+        windows
+    }
+
+    pub(super) fn reaches_head(&self) -> bool {
+        self.windows()
+            .last()
+            .is_some_and(|(_, end)| end.index >= self.head.point.index)
+    }
+
+    pub(super) fn outside(&self, target: Target) -> Fault {
+        let what = match target {
+            Target::Latest => "the latest state".to_owned(),
+            Target::Time(at) => at.to_string(),
+            Target::Entry(index) => format!("entry {index}"),
+        };
+        let windows = self
+            .windows()
+            .into_iter()
+            .map(|(from, to)| format!("from {} to {}", from.at, self.valid_until(to)));
+        let next = match windows.collect::<Vec<_>>().join(", or ") {
+            windows if windows.is_empty() => {
+                "this timeline has no complete base backup: use another timeline or backup"
+                    .to_owned()
+            }
+            windows => format!("set --until to a time {windows}"),
+        };
+        Fault::new(
+            code::RESTORE_WINDOW,
+            format!("{what} is outside the recovery window"),
+            next,
+        )
+    }
+
+    /// The spans between adjacent checkpoints that contain `target`, the best one last. There are several only if the
+    /// cluster's clock has stepped back.
+    pub(super) fn locate(&self, target: Target) -> Vec<Span> {
+        let last = self.last();
+        let time = match target {
+            Target::Latest => return vec![(last, last)],
+            Target::Entry(index) => {
+                let span = self
+                    .checkpoints
+                    .range(..=index)
+                    .next_back()
+                    .zip(self.checkpoints.range(index..).next());
+                return Vec::from_iter(span.map(|((_, from), (_, to))| (*from, *to)));
+            }
+            Target::Time(time) => time,
+        };
+        let points = || self.checkpoints.values().copied();
+        // Each with its distance from the last known time before the target.
+        let mut found: Vec<(u64, Span)> = Vec::new();
+        for (from, to) in points().zip(points().skip(1)) {
+            if (from.at..to.at).contains(&time) {
+                found.push((
+                    time.since(from.at),
+                    (from, if from.at == time { from } else { to }),
+                ));
+            } else if to.at < from.at && (to.at.before(NEAR_MS)..to.at).contains(&time) {
+                found.push((NEAR_MS, (from, to)));
+            }
+        }
+        if (last.at..=self.valid_until(last)).contains(&time) {
+            found.push((0, (last, last)));
+        }
+        let is_inside =
+            (points().next().unwrap_or(last).at..=self.valid_until(last)).contains(&time);
+        found.retain(|(distance, _)| is_inside || *distance <= NEAR_MS);
+        // The sort is stable, so of equals the later wins: the corrected clock is the likelier to be right.
+        found.sort_by_key(|(distance, _)| std::cmp::Reverse(distance / NEAR_MS));
+        found.into_iter().map(|(_, span)| span).collect()
+    }
+}

@@ -1,0 +1,172 @@
+//! Tests of retention, gaps and clock steps, on an archive whose objects have names but no real content.
+
+use strowger_cluster::Build;
+use strowger_core::encoding::encode;
+use strowger_core::ids::RecordingId;
+use strowger_core::limits::DAY_MS;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_platform::object_store::Backend;
+use tempfile::TempDir;
+
+use super::audio::Audio;
+use super::base;
+use super::catalog::{Catalog, Segment, Target};
+use super::head::{Base, Checkpoint, Head};
+use super::repository::Repository;
+
+/// A timeline with a checkpoint every ten entries at these times, and base backups at these entries.
+fn timeline(times: &[u64], bases: &[u64]) -> (TempDir, Repository, Head) {
+    let directory = tempfile::tempdir().expect("a directory");
+    let archive = Repository::new(
+        Backend::Directory(directory.path().into()),
+        &format!("swk1.{}", "07".repeat(32)),
+    );
+    let (timeline, mut head) = (archive.expect("a key").timeline(1), Head::default());
+    for (index, at) in (10..).step_by(10).zip(times) {
+        let point = Checkpoint {
+            index,
+            at: TimeMs(*at),
+            hash: 1,
+        };
+        timeline
+            .put(
+                &Segment {
+                    first: index - 9,
+                    end: point,
+                }
+                .name(),
+                b"",
+            )
+            .expect("written");
+        (head.point, head.until, head.running_ms, head.serial) = (point, point.at, *at, index);
+        if bases.contains(&index) {
+            let base = Base {
+                point,
+                id: index,
+                parts: 1,
+                running_ms: *at,
+                retention_at: point.at,
+                ..Base::default()
+            };
+            timeline
+                .put(&base.part(0), &encode(&vec![RecordingId::from_parts(1, 0)]))
+                .expect("written");
+            timeline.put(&base.part(1), b"").expect("written");
+            head.bases.push(base);
+        }
+    }
+    (directory, timeline, head)
+}
+
+fn windows(timeline: &Repository, head: &Head) -> (Vec<(u64, u64)>, Vec<String>) {
+    let catalog = Catalog::of(timeline.clone(), head.clone()).expect("listed");
+    let spans = catalog
+        .windows()
+        .into_iter()
+        .map(|(from, to)| (from.index, to.index));
+    (spans.collect(), catalog.losses())
+}
+
+#[test]
+fn pruning_keeps_the_whole_window_whatever_the_clock_says() {
+    let (_directory, timeline, mut head) =
+        timeline(&[1, 2, 3, 4, 5].map(|day| day * DAY_MS), &[10, 20, 30, 40]);
+    let [in_base, deleted, local, newer] =
+        [1, 2, 3, 25].map(|index| RecordingId::from_parts(index, 0));
+    for id in [in_base, deleted, local, newer] {
+        timeline
+            .put(
+                &Audio {
+                    id,
+                    samples: 1,
+                    parts: 1,
+                }
+                .part(1),
+                b"",
+            )
+            .expect("written");
+    }
+    head.expire(TimeMs(2 * DAY_MS), 3 * DAY_MS);
+    assert_eq!(head.bases.len(), 4, "retention time is suspended");
+    head.expire(TimeMs(365 * DAY_MS), 3 * DAY_MS);
+    base::prune(&timeline, &head, |id| id == local).expect("pruned");
+    assert_eq!(windows(&timeline, &head), (vec![(20, 50)], Vec::new()));
+    assert_eq!(
+        ["base", "log"].map(|kind| timeline.list(kind).expect("listed").len()),
+        [6, 3]
+    );
+    let audio = Audio::list(&timeline).expect("listed");
+    assert_eq!(Vec::from_iter(audio.into_keys()), [in_base, local, newer]);
+}
+
+#[test]
+fn a_hole_splits_the_window_and_is_a_loss_unless_the_log_was_purged() {
+    let (_directory, timeline, mut head) = timeline(&[1, 2, 3, 4, 5], &[10, 40]);
+    timeline
+        .delete_if("log", |[first, ..]: [u64; 4]| first == 21)
+        .expect("deleted");
+    let (spans, losses) = windows(&timeline, &head);
+    assert_eq!(spans, [(10, 20), (40, 50)]);
+    assert!(losses[0].contains("21 to 30"), "{losses:?}");
+    head.gaps.push((21, 30));
+    assert_eq!(windows(&timeline, &head), (spans, Vec::new()));
+}
+
+#[test]
+fn a_new_fingerprint_a_gap_or_a_day_needs_a_base_backup() {
+    let (_directory, _, head) = timeline(&[1, 2], &[10]);
+    let (build, state) = (Build::default(), State::default());
+    assert!(!base::is_due(&head, &build, &state));
+    assert!(base::is_due(
+        &head,
+        &Build {
+            fingerprint: Some("new".to_owned()),
+            ..Build::default()
+        },
+        &state
+    ));
+    assert!(base::is_due(
+        &Head {
+            gaps: vec![(11, 20)],
+            ..head.clone()
+        },
+        &build,
+        &state
+    ));
+    assert!(base::is_due(
+        &Head {
+            running_ms: DAY_MS + 1,
+            ..head
+        },
+        &build,
+        &state
+    ));
+}
+
+#[test]
+fn a_time_is_found_where_the_clock_ran_through_it() {
+    let ahead = [1_000, 1_010, 900_000, 900_010, 2_000, 2_010];
+    let behind = [1_000, 1_010, 5, 15, 2_000, 2_010];
+    let repeated = [1_000, 1_010, 1_020, 1_001, 1_011, 1_021];
+    for (seconds, time, expected) in [
+        (ahead, 1_005, Some(10)),
+        (ahead, 1_995, Some(40)),
+        (ahead, 2_005, Some(50)),
+        (ahead, 900_005, Some(30)),
+        (ahead, 5_000, None),
+        (behind, 1_005, Some(10)),
+        (behind, 500, None),
+        (repeated, 1_005, Some(40)),
+    ] {
+        let (_directory, timeline, head) = timeline(&seconds.map(|second| second * 1_000), &[10]);
+        let found = Catalog::of(timeline, head)
+            .expect("listed")
+            .locate(Target::Time(TimeMs(time * 1_000)));
+        assert_eq!(
+            found.last().map(|(from, _)| from.index),
+            expected,
+            "{time} in {seconds:?}"
+        );
+    }
+}

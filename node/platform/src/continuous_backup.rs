@@ -1,0 +1,45 @@
+//! The settings of continuous backup, and its progress as this node has confirmed it in the archive.
+
+use std::time::{Duration, Instant};
+
+use strowger_core::time::TimeMs;
+
+use crate::object_store::Backend;
+
+/// The `[backup]` section of the node file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Settings {
+    /// The destination.
+    pub backend: Backend,
+    /// The length of the recovery window.
+    pub retain_days: u64,
+    /// The time between two log segments.
+    pub interval: Duration,
+}
+
+/// What the archive held when this node last read it.
+#[derive(Clone, Debug)]
+pub struct Progress {
+    /// Everything that this node had applied by then is restorable. Starts as the time of the node's start.
+    pub confirmed: Instant,
+    /// The last archived log index.
+    pub index: u64,
+    /// The latest gapless recovery window; `None` until it has a base backup.
+    pub window: Option<(TimeMs, TimeMs)>,
+}
+
+impl Progress {
+    /// An upper bound of what the loss of all nodes would cost now.
+    pub fn lag_ms(&self) -> u64 {
+        u64::try_from(self.confirmed.elapsed().as_millis()).unwrap_or(u64::MAX)
+    }
+
+    /// The same for the API.
+    pub fn view(&self) -> strowger_api::ContinuousBackup {
+        strowger_api::ContinuousBackup {
+            lag_ms: self.lag_ms(),
+            earliest_at: self.window.map(|(from, _)| from.rfc3339()),
+            latest_at: self.window.map(|(_, to)| to.rfc3339()),
+        }
+    }
+}
