@@ -42,7 +42,7 @@ impl SeaweedFs {
 
     /// Starts it with its data in `folder`. It requires signed requests.
     pub fn start(program: &str, folder: &Path) -> Self {
-        let identity = json!({"name": "pbx", "actions": ["Read", "Write"], "credentials": [{"accessKey": "pbx", "secretKey": SECRET}]});
+        let identity = json!({"name": "pbx", "actions": ["Read", "Write", "List"], "credentials": [{"accessKey": "pbx", "secretKey": SECRET}]});
         std::fs::write(
             folder.join("s3.json"),
             json!({ "identities": [identity] }).to_string(),

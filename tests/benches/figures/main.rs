@@ -3,6 +3,7 @@
 //! Servers are measured from outside, by the kernel's accounting of their processes.
 
 mod ami;
+mod backup;
 mod bots;
 mod centre;
 mod chat;
@@ -32,7 +33,7 @@ const CALL_RATE: u32 = 50;
 /// A name for `ONLY`, and the function that appends its section.
 type Part = (&'static str, fn(&mut String));
 
-const PARTS: [Part; 14] = [
+const PARTS: [Part; 15] = [
     ("compare", compare::measure),
     ("centre", centre::measure),
     ("chat", chat::measure),
@@ -41,6 +42,7 @@ const PARTS: [Part; 14] = [
     ("takeover", takeover::measure),
     ("queue", queue::measure),
     ("ami", ami::measure),
+    ("backup", backup::measure),
     ("clients", clients::measure),
     ("pacing", pacing::measure),
     ("rehearse", rehearse::measure),

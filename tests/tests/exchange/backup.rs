@@ -18,7 +18,7 @@ const SOON: Duration = Duration::from_secs(15);
 /// The voice of all phones here.
 const VOICE_HZ: u32 = 440;
 /// A mailbox, and a number for it.
-const MAILBOX: &str = r#"
+pub(crate) const MAILBOX: &str = r#"
 [[mailbox]]
 extension = "1004"
 
@@ -28,13 +28,13 @@ target = "mailbox:1004"
 public = true
 "#;
 
-fn phone(last: u8, user: &str, password: &str) -> Phone {
+pub(crate) fn phone(last: u8, user: &str, password: &str) -> Phone {
     let address = format!("127.0.0.{last}").parse().expect("an address");
     Phone::new(address, user, password, VOICE_HZ)
 }
 
 /// Speaks into the mailbox for some seconds, and waits until the message is saved.
-fn leave_message(caller: &Phone, cluster: &Cluster) {
+pub(crate) fn leave_message(caller: &Phone, cluster: &Cluster) {
     let call = caller.call(cluster.service(0), "4000");
     assert!(call.answered(SOON), "{:?}", call.view());
     // Behind the greeting.
@@ -50,7 +50,7 @@ fn leave_message(caller: &Phone, cluster: &Cluster) {
 }
 
 /// Calls the mailbox of this phone, whose message must be heard.
-fn hears_message(owner: &Phone, server: SocketAddr) {
+pub(crate) fn hears_message(owner: &Phone, server: SocketAddr) {
     assert_eq!(owner.register(server, 600), Some(200));
     let call = owner.call(server, "*97");
     assert!(call.answered(SOON), "{:?}", call.view());
@@ -62,11 +62,11 @@ fn hears_message(owner: &Phone, server: SocketAddr) {
     call.ended(SOON).expect("the call ends");
 }
 
-fn text(path: &Path) -> &str {
+pub(crate) fn text(path: &Path) -> &str {
     path.to_str().expect("plain ASCII")
 }
 
-fn flip(path: &Path) {
+pub(crate) fn flip(path: &Path) {
     let mut bytes = std::fs::read(path).expect("a file of the backup");
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;

@@ -34,6 +34,7 @@ mod compat;
 mod complaint;
 mod connector_api;
 mod console;
+mod continuous_backup;
 mod conversations;
 mod corrections;
 mod crowded_menus;

@@ -1,0 +1,102 @@
+//! The CPU that continuous backup adds to a queue call, and the time to restore those calls.
+
+use std::fmt::Write as _;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use strowger_tests::cluster::Cluster;
+use strowger_tests::daemon::{Daemon, node_file};
+use strowger_tests::network::Network;
+use strowger_tests::single::{strowgerd, timed};
+use strowger_tests::sipp::Sipp;
+
+use crate::compare::asked;
+use crate::{CALL_RATE, checked};
+
+const WARM_UP_CALLS: u32 = 250;
+/// More than the default upload interval, so that the last segment is measured too.
+const TAIL: Duration = Duration::from_secs(12);
+
+/// Measures and writes the table.
+pub fn measure(text: &mut String) {
+    let calls = (3_000.0 * asked("SCALE", 1.0)) as u32;
+    let folder = tempfile::tempdir().expect("a folder");
+    let [archive, key, node] = ["archive", "key", "node"].map(|name| folder.path().join(name));
+    std::fs::create_dir(&archive).expect("writable");
+    let [without, with] = std::thread::scope(|scope| {
+        let runs = [None, Some(archive.as_path())]
+            .map(|archive| scope.spawn(move || cpu_per_call(calls, archive)));
+        runs.map(|run| run.join().expect("all calls succeed"))
+    });
+    let (_network, file) = (Network::own(), node_file(&node, 1));
+    let (_, took) = timed(
+        strowgerd(&["restore"], &file)
+            .arg("--from")
+            .arg(&archive)
+            .arg("--key")
+            .arg(key),
+    );
+    let restored = Daemon::run(&file, 1).api().cdrs().expect("CDRs").len();
+    assert_eq!(restored, (WARM_UP_CALLS + calls) as usize);
+    let _ = writeln!(
+        text,
+        "## Continuous backup\n\nTwo clusters run side by side, and each answers {CALL_RATE} queue calls of 200 ms per \
+         second. One backs up to a local directory, with the default interval. `strowgerd restore` then replays \
+         all its calls onto a base backup of the empty cluster.\n\n\
+         | CPU per call without backup, ms | With backup | Ratio | Archive per call, KB | Restore of {restored} calls, s |\n\
+         |---|---|---|---|---|\n| {without:.2} | {with:.2} | {:.2} | {:.1} | {:.1} |\n",
+        with / without,
+        bytes(&archive) as f64 / 1e3 / restored as f64,
+        took.as_secs_f64()
+    );
+}
+
+/// In ms. The backup key is saved beside the archive.
+fn cpu_per_call(calls: u32, archive: Option<&Path>) -> f64 {
+    let setting = archive.map(|path| {
+        (
+            "STROWGER__BACKUP__DIRECTORY".to_owned(),
+            path.display().to_string(),
+        )
+    });
+    let cluster = Cluster::start_in("queue_figures.toml", |_| Vec::from_iter(setting));
+    let timeout = Duration::from_secs(u64::from(60 + calls / CALL_RATE));
+    let _agents = Sipp::new("answer", SocketAddr::from(([127, 0, 0, 60], 6060)))
+        .pause(Duration::from_millis(200))
+        .calls(2 * (WARM_UP_CALLS + calls), 10)
+        .timeout(timeout)
+        .start();
+    let place = |calls: u32| {
+        let callers = Sipp::new("call", SocketAddr::from(([127, 0, 0, 1], 6092)))
+            .to(cluster.service(0), "4008")
+            .rows((1..=calls).map(|n| format!("c{n:05};0")));
+        checked(
+            "queue calls",
+            &callers.calls(calls, CALL_RATE).timeout(timeout).run(),
+            calls,
+        );
+    };
+    place(WARM_UP_CALLS);
+    let before = cluster.cpu_ms();
+    place(calls);
+    std::thread::sleep(TAIL);
+    let used = cluster.cpu_ms() - before;
+    if let Some(archive) = archive {
+        timed(
+            strowgerd(&["backup"], &cluster.node_file(1))
+                .arg("--to")
+                .arg(archive.with_file_name("plain"))
+                .arg("--key-to")
+                .arg(archive.with_file_name("key")),
+        );
+    }
+    used / f64::from(calls)
+}
+
+fn bytes(path: &Path) -> u64 {
+    match std::fs::read_dir(path) {
+        Ok(entries) => entries.flatten().map(|entry| bytes(&entry.path())).sum(),
+        Err(_) => path.metadata().expect("a file").len(),
+    }
+}
