@@ -44,8 +44,6 @@ pub struct Founding<'a> {
     pub added: &'a [(Table, Row)],
     /// The first commands of the new cluster.
     pub first: &'a [Vec<u8>],
-    /// True to apply those commands at the time of the copy's last entry, instead of now.
-    pub is_backdated: bool,
 }
 
 /// Fills the empty folder `data_dir` with the rows of `founding`. Each row passes through `edit`,
@@ -118,14 +116,8 @@ pub fn found_from(
     let committed = encode(&Some(last));
     store.put(&mut batch, Family::Raft, &single(COMMITTED), &committed);
     let mut tail = Tail::after(&store, group, last, own, founding.taken.term);
-    // The machine's clock never steps back, so a stamp of 0 leaves it where it is.
-    let stamp_ms = if founding.is_backdated {
-        0
-    } else {
-        wall_clock_ms()
-    };
     for commands in founding.first.chunks(COMMANDS_PER_ENTRY) {
-        tail.commands(&mut batch, commands.to_vec(), stamp_ms);
+        tail.commands(&mut batch, commands.to_vec());
     }
     tail.vote(&mut batch);
     store.write_unlogged(batch)?;
@@ -204,7 +196,7 @@ pub fn recover(
     }
     let own = BTreeMap::from([(identity.node, stopped.address)]);
     tail.entry(&mut batch, EntryPayload::Membership(membership_of(own)?));
-    tail.commands(&mut batch, commands(&recovery), wall_clock_ms());
+    tail.commands(&mut batch, commands(&recovery));
     tail.vote(&mut batch);
     // An operator who recovers a node after data loss knows what is missing, so the mark that
     // bars the node goes.
@@ -335,7 +327,7 @@ impl<'a> Tail<'a> {
     }
 
     /// Appends one entry with commands for the machine. They count as requests of no node.
-    fn commands(&mut self, batch: &mut WriteBatch, commands: Vec<Vec<u8>>, stamp_ms: u64) {
+    fn commands(&mut self, batch: &mut WriteBatch, commands: Vec<Vec<u8>>) {
         if commands.is_empty() {
             return;
         }
@@ -348,7 +340,8 @@ impl<'a> Tail<'a> {
             command,
         });
         let payload = Payload::Batch {
-            stamp_ms,
+            // Leaves cluster time at the last entry: only a running cluster may judge the system clock.
+            stamp_ms: 0,
             proposals: proposals.collect(),
         };
         self.entry(batch, EntryPayload::Normal(Data(Arc::new(payload))));

@@ -209,7 +209,6 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), Fault> {
         added: &carried.rows,
         taken: manifest.taken,
         first: &first,
-        is_backdated: false,
     };
     let found = offline::found_from(&config.data, &founding, edit, |rows| {
         check_state(manifest, rows)

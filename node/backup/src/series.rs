@@ -48,7 +48,7 @@ pub fn kept(folder: &Path, keep: u16) -> Vec<KeptBackup> {
 ///
 /// # Errors
 /// A folder cannot be read or removed.
-pub fn prune(folder: &Path, keep: usize) -> io::Result<()> {
+pub fn prune(folder: &Path, keep: usize, newest: &Path) -> io::Result<()> {
     let mut whole = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
@@ -63,7 +63,8 @@ pub fn prune(folder: &Path, keep: usize) -> io::Result<()> {
             std::fs::remove_dir_all(&path)?;
         }
     }
-    whole.sort();
+    // A name after the newest one means that the clock has gone back since.
+    whole.sort_by_cached_key(|path| (path.as_path() <= newest, path.clone()));
     let old = whole.len().saturating_sub(keep);
     whole.iter().take(old).try_for_each(std::fs::remove_dir_all)
 }
@@ -90,7 +91,8 @@ mod tests {
         }
         make("1970-01-02T000000Z.partial-77");
         make("before-the-move");
-        prune(folder.path(), 2).expect("removed");
+        make("1971-01-01T000000Z");
+        prune(folder.path(), 2, &folder.path().join("1970-01-05T000000Z")).expect("removed");
         let left = std::fs::read_dir(folder.path())
             .expect("a folder")
             .flatten();

@@ -111,7 +111,7 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), Fault> {
         backup_status::leave(&config.data, Err(fault));
     }
     taken?;
-    let pruned = series::prune(&options.to, usize::from(keep));
+    let pruned = series::prune(&options.to, usize::from(keep), &place);
     let folder = std::path::absolute(&options.to).unwrap_or_else(|_| options.to.clone());
     backup_status::leave(&config.data, Ok(series::kept(&folder, keep)));
     pruned.map_err(|error| {

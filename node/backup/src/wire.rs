@@ -163,7 +163,7 @@ async fn send(
         name: context.cluster.name().to_owned(),
         node: context.cluster.node(),
         taken: copy.taken(),
-        version: strowger_platform::VERSION.to_owned(),
+        version: context.cluster.build().to_string(),
         taken_at: context.now().rfc3339(),
     };
     sender.json(Kind::Head, &head).await?;

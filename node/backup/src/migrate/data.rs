@@ -55,8 +55,6 @@ pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), Faul
         taken,
         added: &[],
         first: &[encode_command(&Command::Refounded)],
-        // The downtime is not talk time of the calls that were in progress.
-        is_backdated: true,
     };
     let mut as_of = TimeMs::default();
     let check = |rows: &dyn RowsRead| check_state(rows, identity.node, to).map(|now| as_of = now);
