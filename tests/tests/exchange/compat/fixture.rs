@@ -184,6 +184,9 @@ impl Fixture {
 
     /// Every value that the released version returned is returned again.
     pub fn assert_responses(&self, api: &Api) {
+        // A restore pauses campaigns and callbacks, and raises an alarm.
+        let resumed = api.post("/v1/restore-holds/all/resume", &Value::Null);
+        assert_eq!(resumed.expect("a response").status, 200);
         let mut recorded = self.read_committed("responses.json");
         for (_, old, new) in CORRECTIONS
             .iter()
