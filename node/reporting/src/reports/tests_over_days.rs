@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use strowger_core::ids::NodeId;
+use strowger_core::operations::restore_hold::{HeldWork, RestoreHoldChange};
+use strowger_core::operations::rules::restore_hold::restore_commands;
 use strowger_core::ports::{Meta, Proposal, RequestId};
 use strowger_core::state::SharedState;
 use strowger_core::state::command::{Reply, SiteApply};
@@ -271,4 +273,29 @@ async fn readers_get_one_letter_whatever_fails_before_and_after() {
     assert!(nodes.conditions.list().is_empty());
     let left = [&nodes.refused, &nodes.lost].map(|one| one.load(Ordering::Relaxed));
     assert_eq!(left, [0, 0]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_holds_the_reports_that_may_have_been_mailed() {
+    let all = ["bill 2026-11", "daily 2026-11-30", "daily 2026-12-01"];
+    for (change, letters) in [
+        (
+            RestoreHoldChange::Resume(vec![HeldWork::Notifications]),
+            &all[..],
+        ),
+        (RestoreHoldChange::DiscardNotifications, &all[2..]),
+    ] {
+        let nodes = Nodes::begin("2026-11-30T12:00");
+        nodes.until("2026-12-01T23:00").await;
+        for command in restore_commands(nodes.now()) {
+            assert_eq!(nodes.commit(&command), Reply::Done);
+        }
+        let node = nodes.start(1);
+        nodes.until("2026-12-01T23:30").await;
+        assert!(nodes.letters().is_empty());
+        nodes.commit(&Command::RestoreHold(change));
+        nodes.until("2026-12-02T00:30").await;
+        assert_eq!(nodes.letters(), letters);
+        node.abort();
+    }
 }
