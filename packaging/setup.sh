@@ -358,7 +358,8 @@ build_machines() (
     scratch=$cache/machines-$$
     trap 'rm -rf "$scratch"' EXIT
     mkdir "$scratch"
-    debootstrap --variant=minbase --include=dbus,iproute2,systemd,systemd-timesyncd \
+    # The machines reach no mirror, so they start with what our package recommends.
+    debootstrap --variant=minbase --include=dbus,iproute2,netbase,nftables,systemd,systemd-timesyncd \
         "$suite" "$scratch/bare" "$mirror" >"$folder.log" 2>&1 \
         || fail "debootstrap could not make a system; see $folder.log"
     # A machine gets its name when it starts, and has a network then: there is nothing to wait for.
