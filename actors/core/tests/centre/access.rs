@@ -284,3 +284,16 @@ fn audit_trail_is_kept_as_long_as_records() {
     assert_eq!(trail(&world).len(), 1);
     assert!(trail(&world)[0].refused.is_some(), "the newer one stays");
 }
+
+#[test]
+fn tokens_and_the_audit_log_outlast_a_wrong_date() {
+    let mut world = World::new();
+    let author = Author::Token(made(&mut world, spec(Role::Reader, "board"), Some(DAY_MS)));
+    crate::clock::boot_a_year_ahead(&mut world);
+    assert_eq!(world.state(|state| state.author_name(author)), None);
+    crate::clock::step_back_a_year(&mut world);
+    assert!(world.state(|state| state.author_name(author)).is_some());
+    assert_eq!(trail(&world).len(), 1);
+    world.advance(DAY_MS);
+    assert!(world.state(|state| state.tokens.is_empty()));
+}

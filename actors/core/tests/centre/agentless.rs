@@ -422,3 +422,16 @@ fn only_a_contacted_lead_can_convert() {
     answer(&mut world, call);
     assert!(convert(&mut world));
 }
+
+#[test]
+fn leads_and_mail_from_a_wrong_date_are_due_after_its_correction() {
+    let mut world = mailing(|_, _| {});
+    crate::clock::boot_a_year_ahead(&mut world);
+    try_add(&mut world, subscriber(1)).expect("a task");
+    round(&mut world);
+    try_add(&mut world, subscriber(2)).expect("a task");
+    crate::clock::step_back_a_year(&mut world);
+    assert_eq!(claim(&mut world).len(), 1, "the queued mail");
+    round(&mut world);
+    assert_eq!(claim(&mut world).len(), 1, "the waiting lead");
+}

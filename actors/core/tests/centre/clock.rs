@@ -14,7 +14,17 @@ const HOUR: i64 = 3_600_000;
 const DAY: i64 = 24 * HOUR;
 const YEAR: i64 = 365 * DAY;
 
-pub fn step(world: &mut World, by_ms: i64, cause: StepCause) {
+/// Restarts with all clocks a year ahead.
+pub fn boot_a_year_ahead(world: &mut World) {
+    step(world, YEAR, StepCause::Start);
+    world.advance(120_000);
+}
+
+pub fn step_back_a_year(world: &mut World) {
+    step(world, -YEAR, StepCause::Jump);
+}
+
+fn step(world: &mut World, by_ms: i64, cause: StepCause) {
     let date_ms = world.now.saturating_add_signed(by_ms);
     let step = Command::ClockStep(ClockStep { date_ms, cause });
     assert_eq!(world.propose(step), Reply::Done);

@@ -235,6 +235,10 @@ fn times_come_only_from_the_site_in_force_and_never_shorten() {
     assert_eq!(until(&world), Some(TimeMs(BEGIN + 22 * DAY)));
     assert_eq!(world.propose(set(20, 2)), Reply::Done);
     assert_eq!(until(&world), Some(TimeMs(BEGIN + 22 * DAY)));
+    // After a correction of the date, they are replaced once.
+    crate::clock::step_back_a_year(&mut world);
+    world.propose_all(&[set(20, 2), set(18, 2)]);
+    assert_eq!(until(&world), Some(TimeMs(BEGIN + 20 * DAY)));
 }
 
 #[test]

@@ -776,3 +776,11 @@ fn record_says_who_has_answered_and_where_the_call_went() {
         );
     }
 }
+
+#[test]
+fn voicemail_outlasts_a_wrong_date() {
+    let mut world = world();
+    leaves_message(&mut world, "1005", "1002", 3_000);
+    crate::clock::boot_a_year_ahead(&mut world);
+    assert_eq!((counts(&world, "1002"), sounds(&world)), ((1, 0), 1));
+}
