@@ -217,7 +217,8 @@ impl ReceiveBatch {
             self.sources[index] = address_of(&self.names[index]);
             let stamped = header.msg_hdr.msg_controllen >= mem::size_of::<Aside>();
             let came = stamped.then(|| arrival(&self.asides[index])).flatten();
-            self.ages[index] = came.map_or(Duration::ZERO, |came| now.saturating_sub(came));
+            let age = came.map(|came| now.saturating_sub(came));
+            self.ages[index] = age.filter(|age| *age < AGE_MAX).unwrap_or_default();
         }
         count
     }
@@ -369,6 +370,9 @@ fn arrival(aside: &Aside) -> Option<Duration> {
     let nanoseconds = u32::try_from(aside.stamp.tv_nsec).ok()?;
     stamps.then(|| Duration::new(seconds, nanoseconds))
 }
+
+/// A datagram that seems older has met a step of the system clock, so its age is unknown.
+const AGE_MAX: Duration = Duration::from_secs(30);
 
 /// Time since 1970, as the kernel stamps arrivals.
 fn wall_clock() -> Duration {

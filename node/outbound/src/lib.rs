@@ -83,7 +83,12 @@ async fn follow(context: &NodeContext, site: &Arc<Site>) {
     let now = context.now();
     let wanted = {
         let state = context.state.read();
-        let campaigns = site.records.campaigns.iter();
+        // Rules compare dates, so a wrong one would list the wrong customers.
+        let campaigns = site
+            .records
+            .campaigns
+            .iter()
+            .filter(|_| !state.meta.clock.is_unconfirmed());
         let wanted = campaigns.filter_map(|(name, spec)| {
             let key = (site.tenant.clone(), name.clone());
             let row = state.campaigns.get(&key);

@@ -287,7 +287,7 @@ impl Copier {
             rows.iter().map(judge).collect()
         };
         for (row, (lacks_copies, holders, next)) in rows.iter().zip(judged) {
-            let since_end = row.ended_at.map(|end| now.since(end));
+            let since_end = row.ended_at.map(|end| now.distance(end));
             let found = match since_end {
                 // The end of its call changes the row.
                 None => Found::Done,

@@ -36,6 +36,8 @@ fn call(cluster: &Cluster, meanwhile: impl FnOnce()) -> Value {
     assert!(talk.answered(SOON), "{:?}", talk.view());
     let answered = Instant::now();
     meanwhile();
+    talk.audio().forget();
+    talk.wait(SOON, |_| talk.audio().hears(440)).expect("audio");
     let shortest = answered.elapsed().mul_f64(0.9).as_millis();
     talk.hang_up();
     ring.ended(SOON).expect("the BYE arrives");

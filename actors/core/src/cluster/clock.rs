@@ -28,9 +28,9 @@ pub struct ClockRow {
     /// The business hours were computed for a later date.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub has_stale_hours: bool,
-    /// Campaign tasks are being moved back after a correction.
+    /// Campaign tasks and cases are being moved back after a correction.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub task_sweep: Option<TaskSweep>,
+    pub sweep: Option<RedateSweep>,
 }
 
 /// A backward step. Either the date before it or the one after it was wrong.
@@ -50,11 +50,13 @@ pub struct Reversal {
     pub until: TimeMs,
 }
 
-/// The progress of moving campaign tasks back.
+/// The progress of moving campaign tasks, and then cases, back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TaskSweep {
+pub struct RedateSweep {
     /// The size of the correction.
     pub by_ms: u64,
+    /// The tasks are done.
+    pub is_at_cases: bool,
     /// The last key examined.
     #[serde(with = "crate::encoding::bytes")]
     pub after: Vec<u8>,
@@ -63,6 +65,11 @@ pub struct TaskSweep {
 }
 
 impl ClockRow {
+    /// True while a jump awaits an operator.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.unconfirmed_ms > 0
+    }
+
     /// The date of a stamp.
     pub fn date_of(&self, stamp_ms: u64) -> TimeMs {
         TimeMs(stamp_ms.saturating_add_signed(self.offset_ms))

@@ -299,7 +299,7 @@ variants! {
            Subscription Minute Ban Case CasesOf Merge;
         2: DurationWarning Duration Outage Fax Loans Conversation ConversationRouting
            ConversationRetention EmailIndex SmsParts;
-        3: TaskSweep ImportUndo;
+        3: RedateSweep ImportUndo;
     }
     crate::statistics::tally::Fact as Fact {
         1: Entered Answered Abandoned Overflowed CallbackTaken NodeLost Offered Missed Transferred

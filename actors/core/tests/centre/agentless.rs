@@ -424,14 +424,26 @@ fn only_a_contacted_lead_can_convert() {
 }
 
 #[test]
-fn leads_and_mail_from_a_wrong_date_are_due_after_its_correction() {
+fn a_campaign_waits_out_a_wrong_date() {
     let mut world = mailing(|_, _| {});
-    crate::clock::boot_a_year_ahead(&mut world);
     try_add(&mut world, subscriber(1)).expect("a task");
     round(&mut world);
-    try_add(&mut world, subscriber(2)).expect("a task");
+    let due = Some(strowger_core::time::TimeMs(world.now + 300 * HOUR));
+    try_add(
+        &mut world,
+        NewTask {
+            due,
+            ..subscriber(2)
+        },
+    )
+    .expect("a task");
+    crate::clock::boot_a_year_ahead(&mut world);
+    try_add(&mut world, subscriber(3)).expect("a task");
+    round(&mut world);
+    assert_eq!(claim(&mut world), []);
     crate::clock::step_back_a_year(&mut world);
+    world.advance(strowger_core::limits::CAMPAIGN_RECHECK_MS);
     assert_eq!(claim(&mut world).len(), 1, "the queued mail");
     round(&mut world);
-    assert_eq!(claim(&mut world).len(), 1, "the waiting lead");
+    assert_eq!(claim(&mut world).len(), 1, "only the lead that is due");
 }

@@ -660,3 +660,16 @@ fn formulas_know_the_cases_of_a_customer() {
     let index = world.copy.rows.scan(Table::CaseIndex, &[], None, 1_000);
     assert!(index.iter().all(|(_, value)| value.is_empty()));
 }
+
+#[test]
+fn cases_are_not_overdue_after_a_wrong_date_is_corrected() {
+    let mut world = world(site());
+    open(&mut world, for_lee("complaint"));
+    crate::clock::boot_a_year_ahead(&mut world);
+    open(&mut world, for_lee("complaint"));
+    crate::clock::step_back_a_year(&mut world);
+    world.advance(HOUR);
+    assert_eq!(sum(&world, "complaint"), (2, 0));
+    world.advance(2 * DAY_MS);
+    assert_eq!(sum(&world, "complaint"), (2, 2));
+}

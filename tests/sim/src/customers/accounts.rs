@@ -109,6 +109,7 @@ pub fn is_for_a_call(key: &[u8]) -> bool {
         | Deadline::EmailIndex(_)
         | Deadline::SmsParts(_)
         | Deadline::ImportUndo(..)
+        | Deadline::RedateSweep
         | Deadline::Merge(..) => false,
     })
 }

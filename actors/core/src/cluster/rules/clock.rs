@@ -2,7 +2,8 @@
 //! business hours and history keep their dates.
 
 use crate::acd::agent::Activity;
-use crate::cluster::clock::{JUMP_MS_MAX, TaskSweep};
+use crate::cluster::clock::{JUMP_MS_MAX, RedateSweep};
+use crate::crm::Case;
 use crate::encoding::decode_row;
 use crate::limits;
 use crate::operations::progress::Duty;
@@ -106,45 +107,77 @@ impl State {
             self.not_at(due, Deadline::Events);
             self.at(self.meta.now, Deadline::Events);
         }
+        // Campaigns have been waiting.
+        self.batch.wakes.push(Wake::All);
         self.event("cluster.date_confirmed", "", []);
         Reply::Done
     }
 
-    /// Moves back a page of the campaign tasks that were scheduled under a date in the future.
-    pub(crate) fn sweep_tasks(&mut self, rows: &mut dyn Rows) {
+    /// Moves back a page of the campaign tasks or cases that were scheduled under a date in the future.
+    pub(crate) fn redate_rows(&mut self, rows: &mut dyn Rows) {
         let now = self.meta.now;
-        let Some(sweep) = self
-            .meta
-            .clock
-            .task_sweep
-            .take_if(|sweep| sweep.next_at <= now)
-        else {
+        let Some(mut sweep) = self.meta.clock.sweep.take_if(|sweep| sweep.next_at <= now) else {
             return;
         };
+        let shift = TimeShift {
+            by_ms: -sweep.by_ms.cast_signed(),
+            after: now,
+        };
+        let table = if sweep.is_at_cases {
+            Table::Case
+        } else {
+            Table::Task
+        };
         let mut page = rows.scan(
-            Table::Task,
+            table,
             &[],
             Some(&sweep.after),
             limits::RECORDS_PRUNED_PER_TICK,
         );
-        for task in page.iter().filter_map(|(_, row)| decode_row::<Task>(row)) {
-            let is_misdated = now < task.changed_at && task.changed_at <= task.due;
-            if is_misdated && task.state.is_open() && task.agreed.is_none() && task.case.is_none() {
-                let moved = Task {
-                    due: task.due.before(sweep.by_ms),
-                    ..task.clone()
-                };
-                self.write_task(rows, Some(&task), moved);
+        for (_, row) in &page {
+            if sweep.is_at_cases {
+                self.redate_case(rows, row, shift);
+            } else {
+                self.redate_task(rows, row, shift);
             }
         }
-        if let Some((after, _)) = page.pop() {
-            let next_at = now.plus(limits::RECORDS_PRUNE_AGAIN_MS);
-            self.meta.clock.task_sweep = Some(TaskSweep {
-                after,
-                next_at,
-                ..sweep
-            });
-            self.at(next_at, Deadline::TaskSweep);
+        match page.pop() {
+            Some((last, _)) => sweep.after = last,
+            None if sweep.is_at_cases => return,
+            None => (sweep.is_at_cases, sweep.after) = (true, Vec::new()),
+        }
+        sweep.next_at = now.plus(limits::RECORDS_PRUNE_AGAIN_MS);
+        self.at(sweep.next_at, Deadline::RedateSweep);
+        self.meta.clock.sweep = Some(sweep);
+    }
+
+    fn redate_task(&mut self, rows: &mut dyn Rows, row: &[u8], shift: TimeShift) {
+        let Some(task) = decode_row::<Task>(row) else {
+            return;
+        };
+        let is_misdated = self.meta.now < task.changed_at && task.changed_at <= task.due;
+        if is_misdated && task.state.is_open() && task.agreed.is_none() && task.case.is_none() {
+            let moved = Task {
+                due: shift.instant(task.due),
+                ..task.clone()
+            };
+            self.write_task(rows, Some(&task), moved);
+        }
+    }
+
+    /// A case that was opened under the wrong date moves as a whole. An older one only stops being overdue.
+    fn redate_case(&mut self, rows: &mut dyn Rows, row: &[u8], shift: TimeShift) {
+        let now = self.meta.now;
+        if let Some(case) = decode_row::<Case>(row).filter(|case| case.told_to > now) {
+            let moved = if case.opened_at > now {
+                shift.row(&case)
+            } else {
+                Case {
+                    told_to: now,
+                    ..case.clone()
+                }
+            };
+            self.replace_case(rows, Some(&case), Some(&moved));
         }
     }
 
@@ -192,7 +225,7 @@ impl State {
             row.throttle.next_at = shift.instant(row.throttle.next_at);
         }
         self.meta.relayed_emergency_at = shift.row(&self.meta.relayed_emergency_at);
-        self.meta.clock.task_sweep = shift.row(&self.meta.clock.task_sweep);
+        self.meta.clock.sweep = shift.row(&self.meta.clock.sweep);
         self.shift_deadlines(shift, Timescale::Live);
     }
 
@@ -253,8 +286,9 @@ impl State {
         for row in self.targets.iter_mut_if(|row| row.checked_to > now) {
             row.checked_to = now;
         }
-        self.meta.clock.task_sweep = Some(TaskSweep {
+        self.meta.clock.sweep = Some(RedateSweep {
             by_ms,
+            is_at_cases: false,
             after: Vec::new(),
             next_at: TimeMs(0),
         });
@@ -284,7 +318,7 @@ fn timescale(deadline: &Deadline) -> Timescale {
         | Deadline::ConversationRetention
         | Deadline::EmailIndex(_)
         | Deadline::SmsParts(_)
-        | Deadline::TaskSweep => Timescale::Live,
+        | Deadline::RedateSweep => Timescale::Live,
         Deadline::Conversation(_)
         | Deadline::Outage(_)
         | Deadline::Callback(_)

@@ -75,6 +75,9 @@ impl State {
     }
 
     fn bottleneck(&self, content: &ContentSpec, row: &CampaignRow) -> Option<&'static str> {
+        if self.meta.clock.is_unconfirmed() {
+            return Some("the date is unconfirmed (SW0450)");
+        }
         let Some(account) = &content.account else {
             return self.lacks_media_cpu().then_some(OVERLOADED);
         };

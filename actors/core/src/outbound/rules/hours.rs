@@ -18,6 +18,7 @@ impl State {
         let calls = row.map_or(0, |row| row.calls_on(today));
         let mut hours = spec.all_hours();
         spec.is_valid_at(now)
+            && !self.meta.clock.is_unconfirmed()
             && !row.is_some_and(|row| row.is_paused || row.responses.is_quota_met(&spec.content))
             && spec.calls_per_day.is_none_or(|most| calls < most)
             && (hours.any(|hours| self.is_open(&site.tenant, hours))

@@ -140,6 +140,9 @@ impl State {
         let Some(task) = read_task(rows, &row.tenant, id).filter(|task| !task.is_last) else {
             return Some(Withheld::Cancelled("the task was cancelled"));
         };
+        if self.meta.clock.is_unconfirmed() {
+            return Some(Withheld::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)));
+        }
         let Some(spec) = site
             .campaign(&task.campaign)
             .filter(|spec| spec.is_valid_at(now))

@@ -63,8 +63,8 @@ pub enum Deadline {
     Outage(String),
     /// An entry of a fax outbox is due.
     Fax,
-    /// Campaign tasks are moved back after a correction of the date.
-    TaskSweep,
+    /// Campaign tasks and cases are moved back after a correction of the date.
+    RedateSweep,
     /// An agent loan expires.
     Loans,
     /// A conversation needs a review.
@@ -108,7 +108,7 @@ impl State {
             | Deadline::Registration(..)
             | Deadline::Events
             | Deadline::Loans
-            | Deadline::TaskSweep
+            | Deadline::RedateSweep
             | Deadline::Conversation(_)
             | Deadline::ConversationRouting
             | Deadline::ConversationRetention

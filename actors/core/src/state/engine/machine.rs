@@ -613,7 +613,7 @@ impl State {
     pub(super) fn apply(&mut self, rows: &mut dyn Rows, command: Command) -> Reply {
         self.note_hours();
         let reply = self.carry_out(rows, command);
-        self.sweep_tasks(rows);
+        self.redate_rows(rows);
         self.follow_respondents(rows);
         self.give_tasks(rows);
         self.rebalance();
@@ -897,7 +897,7 @@ impl State {
             Deadline::Callback(id) => self.callback_due(id),
             Deadline::Usage(tenant, extension) => self.usage_due(&(tenant, extension)),
             // Every command looks at these.
-            Deadline::Hours(..) | Deadline::TaskSweep => {}
+            Deadline::Hours(..) | Deadline::RedateSweep => {}
             Deadline::Token(id) => self.token_due(id),
             Deadline::Subscription(tenant, by, tag) => {
                 self.subscription_due((tenant, by, tag));
