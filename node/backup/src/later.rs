@@ -1,4 +1,4 @@
-//! The erasures and do-not-call entries that were made after the restored state, and must survive the restore.
+//! The erasures, do-not-call entries and campaign contacts from after the restored state, and must survive the restore.
 //!
 //! They are read from the rows of a later state, so it does not matter which command, keyword or IVR made them.
 
@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 use strowger_cluster::copy::RowsFile;
 use strowger_cluster::offline::{AsOf, Replay};
 use strowger_core::crm::ErasureRow;
-use strowger_core::ids::{ErasureId, TenantId};
+use strowger_core::ids::{ErasureId, TaskId, TenantId};
 use strowger_core::limits::OPT_OUTS_PER_COMMAND;
 use strowger_core::number::E164;
 use strowger_core::outbound::task::{OptOut, Task};
 use strowger_core::ports::{Row, Table};
-use strowger_core::state::command::{Command, CrmChange, NewOptOut};
+use strowger_core::state::command::{Command, CrmChange, NewOptOut, TaskChange};
 use strowger_core::state::engine::store::marks_secret;
 use strowger_core::state::{decode_row, encode_row};
 use strowger_core::time::TimeMs;
@@ -38,6 +38,8 @@ pub(crate) struct Later {
     /// A [`digest`] of each customer's key.
     customers: Vec<[u8; 8]>,
     dnc: BTreeMap<Vec<u8>, Vec<u8>>,
+    /// The contacts of each older task that is finished or being dialled.
+    contacted: BTreeMap<TaskId, usize>,
 }
 
 /// What a restore adds to the restored state.
@@ -55,6 +57,10 @@ fn digest(key: &[u8]) -> [u8; 8] {
         .first_chunk()
         .copied()
         .unwrap_or_default()
+}
+
+fn contacts(task: &Task) -> usize {
+    task.attempts.len() + usize::from(task.call().is_some() || task.response.message.is_some())
 }
 
 impl Later {
@@ -133,6 +139,7 @@ impl Later {
             Table::Erasure,
             Table::Erased,
             Table::OptOut,
+            Table::Task,
             Table::Customer,
         ] {
             if table != Table::Customer || !self.erasures.is_empty() {
@@ -164,6 +171,12 @@ impl Later {
             Table::Erasure | Table::Erased => {
                 let row = decode_row::<ErasureRow>(value).filter(|row| row.id.index() > self.since);
                 self.erasures.extend(row.map(|row| (row.id, row)));
+            }
+            Table::Task => {
+                let task = decode_row::<Task>(value).filter(|task| task.id.index() <= self.since);
+                let task = task.filter(|task| !task.state.is_open() || task.call().is_some());
+                self.contacted
+                    .extend(task.map(|task| (task.id, contacts(&task))));
             }
             Table::Customer => self.customers.push(digest(key)),
             Table::OptOut => drop(self.dnc.insert(key.to_vec(), value.to_vec())),
@@ -203,14 +216,32 @@ impl Later {
                     Table::OptOut if dnc.get(key).is_some_and(|later| later == value) => {
                         drop(dnc.remove(key))
                     }
-                    Table::Task => dialled.extend(
-                        decode_row::<Task>(value)
-                            .filter(|task| task.state.is_open())
-                            .map(|task| task.number),
-                    ),
+                    Table::Task => {
+                        if let Some(task) =
+                            decode_row::<Task>(value).filter(|task| task.state.is_open())
+                        {
+                            dialled.insert(task.number);
+                            // A task that was merely dropped since comes back, as that may be the mistake to undo.
+                            let is_repeat =
+                                |later: &usize| task.call().is_some() || *later > contacts(&task);
+                            if self.contacted.get(&task.id).is_some_and(is_repeat) {
+                                let why = "contacted after the restored time".to_owned();
+                                carried.add_change(
+                                    &task.tenant,
+                                    CrmChange::Task(TaskChange::Drop { task: task.id, why }),
+                                );
+                            }
+                        }
+                    }
                     _ => {}
                 }
             })?;
+            if !carried.commands.is_empty() {
+                carried.report.push(format!(
+                    "closed {} campaign tasks whose customers were contacted by {until}",
+                    carried.commands.len()
+                ));
+            }
             let entries = dnc.len();
             carried.add_dnc(dnc, &dialled, self.since)?;
             let erasures = search.finish(vault, &mut carried);

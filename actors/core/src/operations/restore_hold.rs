@@ -13,7 +13,7 @@ use crate::time::TimeMs;
 /// A source of outbound work.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum HeldWork {
-    /// A campaign that the restore has paused.
+    /// A campaign. It is paused meanwhile.
     Campaign(TenantId, CampaignName),
     /// A channel account. It neither sends nor reads its mailbox.
     Account(TenantId, AccountId),
@@ -43,6 +43,8 @@ pub struct RestoreHold {
     pub index: u64,
     /// The items that are still held.
     pub work: BTreeSet<HeldWork>,
+    /// Campaigns that were paused in the backup. They may have run since, but ending their hold does not start them.
+    pub paused: BTreeSet<HeldWork>,
 }
 
 impl RestoreHold {
@@ -64,6 +66,7 @@ impl RestoreHold {
 
     /// Removes an item. False if it was not held.
     pub(crate) fn release(&mut self, work: &HeldWork) -> bool {
+        self.paused.remove(work);
         let was_held = self.work.remove(work);
         if self.work.is_empty() {
             *self = Self::default();

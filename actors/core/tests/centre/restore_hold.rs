@@ -53,6 +53,11 @@ fn a_campaign_paused_by_a_user_stays_paused() {
     let campaign = "check".into();
     tasks::change(&mut world, TaskChange::Pause { campaign, on: true });
     restore(&mut world);
+    assert_eq!(
+        world.state(|state| state.meta.restore_hold.work.len()),
+        1,
+        "it is listed for review"
+    );
     resume_all(&mut world);
     assert_eq!(agentless::round(&mut world), []);
 }

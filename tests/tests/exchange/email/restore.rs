@@ -45,14 +45,19 @@ fn a_restore_repeats_no_mail_and_keeps_erasures() {
         assert_eq!(code, 0, "{out}{err}");
         out
     };
+    let old_cli = |command: &str| succeed(cluster.command(&Vec::from_iter(command.split(' '))));
+    old_cli("campaign pause news");
+    old_cli("task add news --set email=once@example.org --set name=Wu");
     succeed(verb(
         "backup",
         &cluster.node_file(1),
         &["--to", &first, "--key-to", &key],
     ));
+    old_cli("campaign resume news");
+    expect_recipients(&provider, &["lead", "once"]);
     provider.deliver(mail("anna", "", "forget me"));
     provider.deliver(mail("bob", "", "where is my order"));
-    expect_recipients(&provider, &["lead", "anna", "bob"]);
+    expect_recipients(&provider, &["lead", "once", "anna", "bob"]);
     succeed(cluster.command(&["customer", "erase", "--email", "anna@example.org", "--yes"]));
     succeed(verb("backup", &cluster.node_file(1), &["--to", &second]));
     cluster.end(1);
@@ -100,9 +105,10 @@ fn a_restore_repeats_no_mail_and_keeps_erasures() {
     );
     // The outbox is in order, so a repeated mail would precede this auto-reply.
     provider.deliver(mail("carl", "", "after the restore"));
-    expect_recipients(&provider, &["lead", "anna", "bob", "carl"]);
+    expect_recipients(&provider, &["lead", "once", "anna", "bob", "carl"]);
     succeed(cli("restore resume all"));
-    expect_recipients(&provider, &["lead", "anna", "bob", "carl", "late"]);
+    succeed(cli("campaign resume news"));
+    expect_recipients(&provider, &["lead", "once", "anna", "bob", "carl", "late"]);
     eventually(SOON, "the alarm clears", || {
         (!cli("alarm list").1.contains("SW0480")).then_some(())
     });

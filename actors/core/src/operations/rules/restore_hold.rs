@@ -65,7 +65,11 @@ impl State {
 
     fn begin_restore_hold(&mut self, at: TimeMs) {
         // The backup itself may have been taken during a hold.
-        let mut work = std::mem::take(&mut self.meta.restore_hold).work;
+        let RestoreHold {
+            mut work,
+            mut paused,
+            ..
+        } = std::mem::take(&mut self.meta.restore_hold);
         let mut has_mail =
             !self.fax_mail.is_empty() || self.messages.values().any(|row| row.is_to_mail);
         let sites: Vec<_> = self.sites.values().map(|row| row.site.clone()).collect();
@@ -73,9 +77,12 @@ impl State {
             let tenant = &site.tenant;
             for name in site.records.campaigns.keys() {
                 let row = self.campaign_row(&(tenant.clone(), name.clone()));
+                let held = HeldWork::Campaign(tenant.clone(), name.clone());
                 if !std::mem::replace(&mut row.is_paused, true) {
                     self.campaign_event("campaign.paused", tenant, name, []);
-                    work.insert(HeldWork::Campaign(tenant.clone(), name.clone()));
+                    work.insert(held);
+                } else if row.counts.left() > 0 && work.insert(held.clone()) {
+                    paused.insert(held);
                 }
             }
             for id in site.accounts.keys() {
@@ -95,7 +102,12 @@ impl State {
             return;
         }
         let index = self.meta.index;
-        self.meta.restore_hold = RestoreHold { at, index, work };
+        self.meta.restore_hold = RestoreHold {
+            at,
+            index,
+            work,
+            paused,
+        };
         // A resting callback takes no turn in its queue, and `callback_due` does not wake a held one.
         let until = self.meta.now;
         for row in self
@@ -111,7 +123,8 @@ impl State {
 
     fn resume_work(&mut self, work: &HeldWork) {
         let callbacks = self.held_callbacks();
-        if !self.meta.restore_hold.release(work) {
+        let stays_paused = self.meta.restore_hold.paused.contains(work);
+        if !self.meta.restore_hold.release(work) || stays_paused {
             return;
         }
         match work {
