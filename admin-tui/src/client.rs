@@ -205,7 +205,7 @@ impl Client {
         self.request(verb, path, body, Repeat::Doubtful)
     }
 
-    /// Copies the answer at `path` into `file`, from the first node that gives one.
+    /// Copies the answer at `path` into `file`, from the first node that gives one. Returns the ms of damaged audio in it.
     ///
     /// # Errors
     /// Any [`Failure`] of a request; [`Failure::NoAnswer`] if the answer is not complete.
@@ -235,10 +235,14 @@ impl Client {
                 continue;
             }
             let copied = io::copy(&mut answer.body_mut().as_reader(), file);
-            return copied.map_err(|error| Failure::NoAnswer {
-                url: endpoint.to_string(),
-                why: format!("incomplete response: {error}"),
-            });
+            let damaged = answer.headers().get(strowger_api::DAMAGED_MS_HEADER);
+            let damaged_ms = damaged.and_then(|ms| ms.to_str().ok()?.parse().ok());
+            return copied
+                .map(|_| damaged_ms.unwrap_or(0))
+                .map_err(|error| Failure::NoAnswer {
+                    url: endpoint.to_string(),
+                    why: format!("incomplete response: {error}"),
+                });
         }
         Err(unavailable.unwrap_or(Failure::NoNode {
             tried: tried.join(", "),

@@ -207,11 +207,22 @@ pub(super) fn write_sound(session: &Session, wanted: &str, file: &Path) -> Resul
     part.push(".part");
     let mut sound = std::fs::File::create(&part).map_err(unwritten)?;
     let copied = session.client.download(wanted, &mut sound);
-    let named = copied.and_then(|_| std::fs::rename(&part, file).map_err(unwritten));
+    let named = copied.and_then(|damaged_ms| {
+        std::fs::rename(&part, file)
+            .map(|()| damaged_ms)
+            .map_err(unwritten)
+    });
     if named.is_err() {
         let _ = std::fs::remove_file(&part);
     }
-    named?;
+    let damaged_ms = named?;
+    if damaged_ms > 0 {
+        eprintln!(
+            "SW0466: {} is incomplete: {damaged_ms} ms of damaged audio were replaced by silence; see `strowger explain SW0466`",
+            file.display()
+        );
+        return Ok(Exit::Refused);
+    }
     session.print(&format!("{}\n", file.display()))
 }
 

@@ -123,7 +123,8 @@ pub use self::planning::{
 };
 pub use self::quality::{CallSound, Quality};
 pub use self::recordings::{
-    HoldWish, Recording, RecordingGap, RecordingLink, RecordingReview, ReviewWish,
+    DAMAGED_MS_HEADER, HoldWish, Recording, RecordingGap, RecordingLink, RecordingReview,
+    ReviewWish,
 };
 pub use self::records::{
     Kind, KindField, PastChange, PastVersion, Record, RecordLine, RecordPatch, RecordUpload,

@@ -74,6 +74,9 @@ pub struct RecordingReview {
     pub at: String,
 }
 
+/// The header of an audio download that gives the length of its damaged parts, if there are any.
+pub const DAMAGED_MS_HEADER: &str = "strowger-damaged-ms";
+
 /// A gap in a recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RecordingGap {
@@ -81,7 +84,7 @@ pub struct RecordingGap {
     pub at_ms: u64,
     /// Missing duration, replaced by at most two seconds of silence.
     pub missing_ms: u64,
-    /// `takeover` (failover to another node) or `pause` (recording paused, or no conversation in progress).
+    /// `takeover` (failover to another node), `pause` (recording paused, or no conversation in progress) or `damage`.
     pub cause: String,
 }
 

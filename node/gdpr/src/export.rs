@@ -390,12 +390,19 @@ impl<'a> Dossier<'a> {
         for id in self.recordings().into_iter().chain(self.messages.clone()) {
             let catalog = self.context.recordings();
             let Some(row) = catalog.row(id) else { continue };
-            let sound = self.handle.block_on(Wav::find(catalog, id)).ok().flatten();
+            let mut sound = self.handle.block_on(Wav::find(catalog, id)).ok().flatten();
+            let is_damaged = sound.as_mut().is_some_and(|sound| {
+                self.handle
+                    .block_on(sound.layout.mark_damage(&self.context.cluster, id))
+                    > 0
+            });
             let name = sound.map(|sound| self.write_sound(file, id, sound));
             let name = name.transpose()?;
-            let missing = name
-                .is_none()
-                .then_some("the audio is currently unavailable");
+            let missing =
+                name.is_none()
+                    .then_some("the audio is currently unavailable")
+                    .or(is_damaged
+                        .then_some("parts of the audio are damaged, and replaced by silence"));
             let transcript = TranscriptRow::read(&*self.rows, id).map(|transcript| {
                 let lines = transcript
                     .utterances

@@ -36,6 +36,8 @@ pub enum Missing {
     Takeover,
     /// Somebody had paused the recording, or nobody talked.
     Pause,
+    /// No reachable replica of it is intact.
+    Damage,
 }
 
 impl Missing {
@@ -44,6 +46,7 @@ impl Missing {
         match self {
             Self::Takeover => "takeover",
             Self::Pause => "pause",
+            Self::Damage => "damage",
         }
     }
 }
@@ -170,6 +173,24 @@ impl Layout {
         tokio::task::spawn_blocking(move || reader.decode(first, count))
             .await
             .ok()?
+    }
+
+    /// Reads every chunk from the nodes, and adds a gap for each unreadable one. Returns their total length in ms.
+    pub async fn mark_damage(&mut self, cluster: &Cluster, id: RecordingId) -> u64 {
+        let mut samples = 0;
+        // The parts of an archived recording have no replicas, and its object is verified as a whole.
+        for part in &self.parts {
+            if !part.copies.is_empty() && part.fetch(cluster, id).await.passage.is_none() {
+                samples += part.samples;
+                self.gaps.push(Gap {
+                    begins: part.begins,
+                    samples: part.samples,
+                    why: Missing::Damage,
+                });
+            }
+        }
+        self.gaps.sort_by_key(|gap| gap.begins);
+        (samples * 1_000).div_ceil(RATE)
     }
 
     fn leave_out(&mut self, samples: u64, is_other_owner: bool) {

@@ -200,6 +200,17 @@ fn scrub_finds_damage_that_nobody_reads() {
 
     // The first chunk is damaged in both replicas, and the second in one.
     replicas.iter().for_each(|(_, file)| overwrite(file, 1_000));
+    let wav = cluster.site_folder().join("damaged.wav");
+    let (code, _, error) =
+        cluster.command(&["recording", "export", &id, &wav.display().to_string()]);
+    assert!(
+        code == 1 && error.contains("SW0466") && wav.exists(),
+        "{error}"
+    );
+    assert_eq!(
+        shown(&cluster, &id).expect("shown")["gaps"][0]["cause"],
+        "damage"
+    );
     let repairable = std::fs::read(&file).expect("the replica");
     overwrite(&file, 30_000);
     cluster.end(node);

@@ -185,10 +185,11 @@ pub async fn show(
     Path(id): Path<String>,
 ) -> Result<Json<api::Recording>, Refused> {
     let row = find(&context, &id)?;
-    let layout = match row.archived() {
+    let mut layout = match row.archived() {
         Some(object) => Layout::of_object(object),
         None => Layout::find(&context.cluster, row.id).await,
     };
+    layout.mark_damage(&context.cluster, row.id).await;
     let lasts = |samples: u64| samples * 1_000 / RATE;
     let gaps = layout.gaps.iter().map(|gap| api::RecordingGap {
         at_ms: lasts(gap.begins),
@@ -251,13 +252,18 @@ pub(super) async fn hear_message(
     headers: &HeaderMap,
 ) -> Result<Response, Refused> {
     let listener = format!("{} {id}", word(Bearer::present()?.author));
-    let file = found(context, (id, listener)).await?.mono().await;
+    let (found, damage) = found(context, (id, listener), headers).await?;
+    let file = found.mono().await;
     let length = u64::try_from(file.len()).unwrap_or(u64::MAX);
     let range = range(headers, length);
     let (from, to) = range.unwrap_or((0, length));
     let place = |at: u64| usize::try_from(at).unwrap_or(usize::MAX);
     let part = file.get(place(from)..place(to)).unwrap_or_default();
-    Ok(wav_answer((range, length), Sound::from(part.to_vec())))
+    Ok((
+        damage,
+        wav_answer((range, length), Sound::from(part.to_vec())),
+    )
+        .into_response())
 }
 
 /// A WAV file with so many bytes, or the range of it that was asked for.
@@ -310,22 +316,30 @@ fn unavailable(id: RecordingId, why: &std::io::Error) -> Refused {
     ))
 }
 
-/// Finds the sound of a recording, and notes who hears it.
+/// Finds the sound of a recording, and notes who hears it. The returned headers report damage.
 async fn found(
     context: &NodeContext,
     (id, listener): (RecordingId, String),
-) -> Result<Wav, Refused> {
+    request: &HeaderMap,
+) -> Result<(Wav, HeaderMap), Refused> {
     let catalog = context.recordings();
     let found = Wav::find(catalog, id)
         .await
         .map_err(|why| unavailable(id, &why))?;
-    let found = found.ok_or_else(|| silent(id))?;
+    let (mut found, mut damage) = (found.ok_or_else(|| silent(id))?, HeaderMap::new());
+    // A player that seeks cannot wait for the whole recording to be read.
+    if !request.contains_key(header::RANGE) {
+        let damaged_ms = found.layout.mark_damage(&context.cluster, id).await;
+        if damaged_ms > 0 {
+            damage.insert(api::DAMAGED_MS_HEADER, damaged_ms.into());
+        }
+    }
     let now = context.now();
     if !context.heard.is_noted(&listener, now) {
         note(context).await?;
         context.heard.note(listener, now);
     }
-    Ok(found)
+    Ok((found, damage))
 }
 
 /// The parts of a file, as they come.
@@ -341,15 +355,15 @@ async fn hear_opus(
     heard: (RecordingId, String),
 ) -> Result<Response, Refused> {
     let id = heard.0;
-    let layout = found(context, heard).await?.layout;
+    let (found, damage) = found(context, heard, &HeaderMap::new()).await?;
     let (reader, parts) = mpsc::channel(4);
     let catalog = context.recordings();
-    tokio::spawn(opus::send(catalog, id, layout, reader));
+    tokio::spawn(opus::send(catalog, id, found.layout, reader));
     let headers = [
         (header::CONTENT_TYPE, "audio/ogg"),
         (header::CACHE_CONTROL, "no-store"),
     ];
-    Ok((headers, Sound::from_stream(stream(parts))).into_response())
+    Ok((damage, headers, Sound::from_stream(stream(parts))).into_response())
 }
 
 pub(super) async fn hear(
@@ -357,16 +371,17 @@ pub(super) async fn hear(
     heard: (RecordingId, String),
     headers: &HeaderMap,
 ) -> Result<Response, Refused> {
-    let found = found(context, heard).await?;
+    let (found, damage) = found(context, heard, headers).await?;
     let length = found.bytes();
     let range = range(headers, length);
     let (from, to) = range.unwrap_or((0, length));
     let (reader, parts) = mpsc::channel(4);
     tokio::spawn(found.send((from, to), reader));
-    Ok(wav_answer(
-        (range, length),
-        Sound::from_stream(stream(parts)),
-    ))
+    Ok((
+        damage,
+        wav_answer((range, length), Sound::from_stream(stream(parts))),
+    )
+        .into_response())
 }
 
 /// Creates a browser playback link that is valid for one hour and needs no token.
