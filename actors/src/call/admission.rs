@@ -68,8 +68,19 @@ impl CallState {
         else {
             return false;
         };
+        let (now, up_since) = {
+            let state = self.context.state.read();
+            (
+                state.meta.now,
+                state.nodes.get(&self.context.node).map(|node| node.since),
+            )
+        };
+        // After a stop of all nodes, cluster time may lack the downtime.
+        if up_since >= Some(row.started_at) {
+            return true;
+        }
         // Log time misses the wait before the entry was appended, and the two nodes' clocks may disagree.
-        let by_log = self.context.state.read().meta.now.since(row.started_at);
+        let by_log = now.since(row.started_at);
         let by_clock = self.context.legs.wall_clock().0.abs_diff(received_at.0);
         by_log.max(by_clock) >= limits::EARLIEST_REJECTION_MS
     }

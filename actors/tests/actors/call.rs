@@ -177,12 +177,20 @@ impl Bench {
     }
 
     fn arrive_from(&self, from: Caller, to: &str) -> (CallId, LegId) {
-        let address = site::address(1);
-        let epoch = self.exchange.state().read().addresses[&address].epoch;
+        // The call arrives at node 2, if a test has started it.
+        let state = self.exchange.state();
+        let elsewhere = state
+            .read()
+            .addresses
+            .values()
+            .find(|row| row.holder == Some(NodeId(2)))
+            .map(|row| (row.address, NodeId(2)));
+        let (address, node) = elsewhere.unwrap_or((site::address(1), NodeId(1)));
+        let epoch = state.read().addresses[&address].epoch;
         let reply = self.commit(&Command::CallArrived(CallArrived {
             tenant: site::tenant(),
             address,
-            node: NodeId(1),
+            node,
             epoch,
             data: Default::default(),
             is_stranger: !from.is_proven(),

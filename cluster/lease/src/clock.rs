@@ -74,8 +74,12 @@ impl ClusterClock {
         let mut state = self.0.lock();
         let stamp = log.stamp_ms.cast_signed();
         // This node may have measured the downtime that another leader has just added to the offset.
-        let was_stepped = log.offset_ms != state.log.offset_ms && state.steering.is_none();
-        if was_stepped || stamp > state.stamp(now) {
+        let added = log.offset_ms.saturating_sub(state.log.offset_ms);
+        let measured = state.stamp(now) - stamp;
+        if state.steering.is_none() && (1..=measured + 2 * CLOCK_OFFSET_MAX_MS).contains(&added) {
+            state.base_us -= added * 1_000;
+        }
+        if stamp > state.stamp(now) {
             state.set_stamp(stamp, now);
         }
         state.log = log;

@@ -11,8 +11,17 @@ async fn receiving(age_ms: u64) -> Bench {
 
 /// Takes over a call whose first owner never learned of the commit.
 async fn take_over(bench: &mut Bench) -> (CallId, LegId) {
+    let (node, incarnation) = (NodeId(2), 1);
+    bench.commit(&Command::NodeUp {
+        node,
+        incarnation,
+        address: [127, 0, 2, 2].into(),
+        version: String::new(),
+        level: strowger_core::state::FEATURE_LEVEL,
+        witness: false,
+    });
     let (call, caller) = bench.arrive("1090");
-    bench.begin_life(2);
+    bench.commit(&Command::NodeDown { node, incarnation });
     bench.call_registry.open(call, bench.limiter.enter()).await;
     bench.expect(&[&format!("resume {}", caller.n())]).await;
     (call, caller)
@@ -75,4 +84,14 @@ async fn a_live_owner_confirms_a_call_that_has_moved_away() {
     let again = format!("invite {}", bench.far_leg(call).n());
     assert!(requests.contains(&again), "{requests:?}");
     assert!(!requests.contains(&format!("end {} 503", caller.n())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unconfirmed_call_fails_after_a_restart_however_young_it_seems() {
+    let mut bench = receiving(300).await;
+    let (call, caller) = bench.arrive("1090");
+    bench.begin_life(2);
+    bench.call_registry.open(call, bench.limiter.enter()).await;
+    bench.expect(&[&format!("resume {}", caller.n())]).await;
+    bench.expect(&[&format!("end {} 503", caller.n())]).await;
 }

@@ -107,3 +107,21 @@ fn an_older_level_bridges_only_an_outage() {
         assert!(leader.clock.is_synced() && leader.steps.is_empty());
     }
 }
+
+#[test]
+fn a_follower_that_applies_a_step_late_counts_each_second_once() {
+    // The step, and how far it moves this node's date. The first is downtime that it has measured itself.
+    for (offset_ms, moved) in [(40_000, 0), (YEAR, YEAR), (-YEAR, -YEAR)] {
+        let clock = Leader::after_outage(0, true).clock;
+        let now = BootTime::after(Duration::from_secs(60));
+        clock.applied(
+            LogTime {
+                stamp_ms: unsigned(START),
+                offset_ms,
+                can_step: true,
+            },
+            now,
+        );
+        assert_eq!(clock.date_ms(now), Some(unsigned(START + 60_000 + moved)));
+    }
+}
