@@ -99,7 +99,6 @@ fn level_2_backup_restores_with_outbound_work_on_hold() {
     );
 }
 
-/// Every stored timer is overdue.
 #[test]
 fn level_2_data_directory_opens_years_later() {
     let mut fixture = Fixture::unpack("level-2");
