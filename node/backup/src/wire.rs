@@ -239,7 +239,7 @@ async fn send_messages(
             }
             sender.frame(Kind::Piece, &passage).await?;
         }
-        silent += u64::from(count == 0 || sent < count);
+        silent += u64::from(count == 0 || sent < count || layout.damaged_ms() > 0);
     }
     Ok(silent)
 }

@@ -393,8 +393,8 @@ impl<'a> Dossier<'a> {
             let mut sound = self.handle.block_on(Wav::find(catalog, id)).ok().flatten();
             let is_damaged = sound.as_mut().is_some_and(|sound| {
                 self.handle
-                    .block_on(sound.layout.mark_damage(&self.context.cluster, id))
-                    > 0
+                    .block_on(sound.layout.mark_damage(&self.context.cluster, id));
+                sound.layout.damaged_ms() > 0
             });
             let name = sound.map(|sound| self.write_sound(file, id, sound));
             let name = name.transpose()?;

@@ -45,11 +45,8 @@ pub fn is_kept(rows: &dyn RowsRead, id: RecordingId) -> bool {
     rows.get(Table::Recording, &id.0.to_be_bytes()).is_some()
 }
 
-/// True if the row of a recording has the key of its sound: without that nothing can be heard.
-pub(super) fn has_key(rows: &dyn RowsRead, id: RecordingId) -> bool {
-    let row = rows.get(Table::Recording, &id.0.to_be_bytes());
-    let row = row.and_then(|row| decode_row::<RecordingRow>(&row));
-    row.is_some_and(|row| !row.key.is_empty())
+pub(super) fn read_row(rows: &dyn RowsRead, id: RecordingId) -> Option<RecordingRow> {
+    decode_row(&rows.get(Table::Recording, &id.0.to_be_bytes())?)
 }
 
 /// The number of snapshots that were installed here, if the rows are complete: while one is being
@@ -110,8 +107,7 @@ impl Catalog {
 
     /// The row of a recording; `None` if that was deleted.
     pub fn row(&self, id: RecordingId) -> Option<RecordingRow> {
-        let rows = self.cluster.rows();
-        decode_row(&rows.get(Table::Recording, &id.0.to_be_bytes())?)
+        read_row(&*self.cluster.rows(), id)
     }
 
     /// The key that opens the sound of a recording; `None` if that was deleted, or has no sound.

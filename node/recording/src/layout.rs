@@ -175,13 +175,11 @@ impl Layout {
             .ok()?
     }
 
-    /// Reads every chunk from the nodes, and adds a gap for each unreadable one. Returns their total length in ms.
-    pub async fn mark_damage(&mut self, cluster: &Cluster, id: RecordingId) -> u64 {
-        let mut samples = 0;
+    /// Reads every chunk from the nodes, and adds a gap for each unreadable one.
+    pub async fn mark_damage(&mut self, cluster: &Cluster, id: RecordingId) {
         // The parts of an archived recording have no replicas, and its object is verified as a whole.
         for part in &self.parts {
             if !part.copies.is_empty() && part.fetch(cluster, id).await.passage.is_none() {
-                samples += part.samples;
                 self.gaps.push(Gap {
                     begins: part.begins,
                     samples: part.samples,
@@ -190,7 +188,30 @@ impl Layout {
             }
         }
         self.gaps.sort_by_key(|gap| gap.begins);
-        (samples * 1_000).div_ceil(RATE)
+    }
+
+    /// The total length of the damage found so far.
+    pub fn damaged_ms(&self) -> u64 {
+        let damage = self.gaps.iter().filter(|gap| gap.why == Missing::Damage);
+        (damage.map(|gap| gap.samples).sum::<u64>() * 1_000).div_ceil(RATE)
+    }
+
+    /// Marks audio that was `recorded` but that no node lists, such as a chunk with a corrupt header. Its position
+    /// is known only if a pause has its length; otherwise the mark is at the end.
+    fn mark_shortfall(&mut self, recorded: u64) {
+        let samples = recorded.saturating_sub(self.parts.iter().map(|part| part.samples).sum());
+        if samples == 0 || self.parts.is_empty() {
+            return;
+        }
+        let mut pauses = self.gaps.iter_mut().filter(|gap| gap.why == Missing::Pause);
+        match pauses.find(|gap| gap.samples.abs_diff(samples) <= TOLERATED) {
+            Some(gap) => gap.why = Missing::Damage,
+            None => self.gaps.push(Gap {
+                begins: self.samples,
+                samples,
+                why: Missing::Damage,
+            }),
+        }
     }
 
     fn leave_out(&mut self, samples: u64, is_other_owner: bool) {
@@ -230,9 +251,10 @@ impl Layout {
     /// Without a row that has the key nothing is found: if a recording was removed or refused, its sealed
     /// sound is deleted only minutes later.
     pub async fn find(cluster: &Cluster, id: RecordingId) -> Self {
-        if !catalog::has_key(&*cluster.rows(), id) {
+        let row = catalog::read_row(&*cluster.rows(), id);
+        let Some(row) = row.filter(|row| !row.key.is_empty()) else {
             return Self::default();
-        }
+        };
         let own = cluster.node();
         let mut asking = tokio::task::JoinSet::new();
         for member in cluster.members() {
@@ -249,7 +271,9 @@ impl Layout {
         }
         let mut found = asking.join_all().await;
         found.sort_by_key(|(node, _)| (*node != own, *node));
-        Self::of(found)
+        let mut layout = Self::of(found);
+        layout.mark_shortfall(row.samples);
+        layout
     }
 }
 
@@ -414,6 +438,20 @@ mod tests {
         let gap = layout.gaps.first().expect("one gap");
         assert_eq!((gap.begins, gap.samples), (32 * 800, 1_000 * 800));
         assert_eq!((layout.gaps.len(), gap.why), (1, Missing::Pause));
+    }
+
+    #[test]
+    fn a_chunk_that_no_node_lists_is_damage() {
+        for (listed, marked_at, damaged_ms) in [
+            (&[(1, 0), (1, 16), (1, 32)][..], None, 0),
+            (&[(1, 0), (1, 32)], Some(16), 1_600),
+            (&[(1, 0), (1, 16)], Some(32), 1_600),
+        ] {
+            let mut layout = Layout::of([(1, numbered(listed))]);
+            layout.mark_shortfall(3 * 12_800);
+            assert_eq!(layout.gaps.first().map(|gap| gap.begins / 800), marked_at);
+            assert_eq!(layout.damaged_ms(), damaged_ms);
+        }
     }
 
     #[test]

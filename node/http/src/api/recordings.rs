@@ -329,10 +329,11 @@ async fn found(
     let (mut found, mut damage) = (found.ok_or_else(|| silent(id))?, HeaderMap::new());
     // A player that seeks cannot wait for the whole recording to be read.
     if !request.contains_key(header::RANGE) {
-        let damaged_ms = found.layout.mark_damage(&context.cluster, id).await;
-        if damaged_ms > 0 {
-            damage.insert(api::DAMAGED_MS_HEADER, damaged_ms.into());
-        }
+        found.layout.mark_damage(&context.cluster, id).await;
+    }
+    let damaged_ms = found.layout.damaged_ms();
+    if damaged_ms > 0 {
+        damage.insert(api::DAMAGED_MS_HEADER, damaged_ms.into());
     }
     let now = context.now();
     if !context.heard.is_noted(&listener, now) {
