@@ -39,8 +39,10 @@ use strowger_platform::runtime::{self, SideRuntime};
 use strowger_platform::secrets::Vault;
 use strowger_platform::{bootstrap, descriptors, limits, logging, systemd};
 use strowger_reporting::reports;
-use strowger_service::page_phone::WebPorts;
-use strowger_service::{Gauges, NodeContext, liveness, provisioning};
+use strowger_service::cluster::liveness;
+use strowger_service::desktop::softphone::WebPorts;
+use strowger_service::pbx::provisioning;
+use strowger_service::{Gauges, NodeContext};
 use strowger_sip::endpoint::{Endpoint, EndpointConfig};
 use strowger_sip::ladder::Carried;
 use strowger_sip::transport::{Network, OwnCertificate, RateLimits};
@@ -319,7 +321,11 @@ impl Node {
                 config.data.clone(),
             );
             node.context.spawn_job("scrub", move |context| {
-                strowger_service::scrub::run(context, Arc::clone(&recordings), data.clone())
+                strowger_service::cluster::scrub::run(
+                    context,
+                    Arc::clone(&recordings),
+                    data.clone(),
+                )
             });
         }
         if started.is_err() {
@@ -419,7 +425,7 @@ impl Node {
             context
                 .logins
                 .provider
-                .get_or_init(|| strowger_service::login::oidc::Provider::new(oidc));
+                .get_or_init(|| strowger_service::security::login::oidc::Provider::new(oidc));
         }
         if let Some(archive) = archive {
             context.archive.get_or_init(|| archive);

@@ -8,9 +8,7 @@ use std::thread::sleep;
 use serde_json::{Value, json};
 
 use super::Session;
-use super::agent::{Fits, by_name};
-use super::customer::with_query;
-use super::site_edit;
+use super::crm::customer::with_query;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Shape, shape};
@@ -36,53 +34,6 @@ pub struct AnyList {
     /// Order and time.
     #[command(flatten)]
     pub order: Order,
-}
-
-/// Verbs of queues.
-#[derive(Debug, clap::Subcommand)]
-pub enum QueueVerb {
-    /// List queues
-    List {
-        /// Only queues with waiting calls
-        #[arg(long)]
-        waiting: bool,
-        /// Order and time.
-        #[command(flatten)]
-        order: Order,
-    },
-    /// Show a queue
-    Show {
-        /// Queue name
-        name: String,
-    },
-    /// Print finished queue calls in Asterisk's queue_log format, with the sign-ins and pauses of the last 24 hours
-    Log {
-        /// Start: today, yesterday, a date or an RFC 3339 time
-        #[arg(long, value_name = "TIME", default_value = "today")]
-        from: String,
-        /// End, exclusive; defaults to now
-        #[arg(long, value_name = "TIME")]
-        to: Option<String>,
-    },
-    /// Add an agent to a queue, permanently or as a loan
-    AddAgent {
-        /// Queue name
-        queue: String,
-        /// Agent ID or name
-        agent: String,
-        /// Lend the agent for this long, such as 30m or 1h, waiving the queue's skills
-        #[arg(long = "for", value_name = "TIME", value_parser = crate::text::duration_s)]
-        for_s: Option<u64>,
-    },
-    /// Remove an agent from a queue, or end a loan
-    RemoveAgent {
-        /// Queue name
-        queue: String,
-        /// Agent ID or name
-        agent: String,
-    },
-    #[command(flatten)]
-    Edit(site_edit::ObjectVerb),
 }
 
 /// The states that a word means.
@@ -183,39 +134,6 @@ pub struct CallList {
     /// Order and time.
     #[command(flatten)]
     pub order: Order,
-}
-
-/// Runs a verb of queues.
-pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
-    match verb {
-        QueueVerb::List { waiting, order } => {
-            let is_meant =
-                |one: &Value| !waiting || one["waiting"].as_u64().is_some_and(|count| count > 0);
-            list(session, ("/v1/queues", &shape::QUEUE), &order, is_meant)
-        }
-        QueueVerb::AddAgent {
-            queue,
-            agent,
-            for_s,
-        } => by_name(session, &agent, Fits::Name, |agent| {
-            site_edit::add_agent(session, &queue, agent, for_s)
-        }),
-        QueueVerb::RemoveAgent { queue, agent } => by_name(session, &agent, Fits::Name, |agent| {
-            site_edit::remove_agent(session, &queue, agent)
-        }),
-        QueueVerb::Log { from, to } => {
-            let to = to
-                .map(|to| format!("&to={}", crate::client::segment(&to)))
-                .unwrap_or_default();
-            let path = format!("/v1/queue-log?from={}{to}", crate::client::segment(&from));
-            session
-                .client
-                .download(&path, &mut std::io::stdout().lock())?;
-            Ok(Exit::Done)
-        }
-        QueueVerb::Edit(verb) => site_edit::run_in(session, "queue", verb),
-        QueueVerb::Show { name } => session.show("/v1/queues", &name, &shape::QUEUE),
-    }
 }
 
 /// Lists agents.
@@ -356,7 +274,7 @@ fn same(one: &str, other: &str) -> bool {
     !one.is_empty() && !other.is_empty() && (one.ends_with(&other) || other.ends_with(&one))
 }
 
-fn list(
+pub(crate) fn list(
     session: &Session,
     (path, shape): (&str, &Shape),
     order: &Order,

@@ -1,105 +1,67 @@
-//! The operator's commands: one file per family of verbs.
+//! The operator's commands: a folder per domain, with a file per family of verbs.
 
-mod actor;
-mod agent;
-mod alarm;
+mod acd;
 mod args;
-mod atomic_import;
-mod blocklist;
 mod call;
-mod campaign;
-mod campaign_results;
-mod case;
-mod case_import;
-mod cdr;
-mod certificate;
-mod clock;
-mod customer;
-mod customer_remove;
-mod dead_letter;
-mod dnc_import;
-mod doctor;
+mod cluster;
+mod confirm;
+mod conversation;
+mod crm;
+mod desktop;
 #[cfg(test)]
 mod documents;
-mod error_page;
-mod events;
-mod explain;
-mod export;
-mod extension;
-mod faq;
 mod fax;
-mod figures;
 mod help;
-mod hours;
-mod import;
-mod import_runs;
-mod interaction;
-mod ladder;
-mod limit;
+mod ivr;
 mod listing;
-mod lists;
-mod login;
-mod mailbox;
-mod merge;
-mod node;
-mod outage;
-mod passing;
-mod phone;
-mod planning;
-mod record;
+mod operations;
+mod outbound;
+mod pbx;
+pub mod quality;
 mod recording;
-mod rejected;
-mod report;
-mod restore_hold;
-pub mod review;
-mod rights;
-mod say;
-mod segments;
+mod reject_file;
+mod security;
 mod site;
-mod site_edit;
-mod site_folder;
-mod site_new;
-mod site_words;
-mod statement;
-mod sure;
+mod statistics;
 mod table;
-mod target;
-mod task;
-mod task_import;
-mod token;
+mod targets;
 mod training;
 mod transcript;
-mod user;
-mod why;
+mod trunk;
+mod voicemail;
 
 pub use self::recording::link_to_recording;
-pub use self::site_edit::{edit_request, objects_path, setting_text};
+pub use self::site::edit::{edit_request, objects_path, setting_text};
 
 use std::cell::OnceCell;
 use std::ffi::OsString;
 use std::time::Duration;
 
+use self::recording::RecordingVerb;
 use clap::{CommandFactory, FromArgMatches};
 use jiff::tz::TimeZone;
 use serde_json::Value;
 use strowger_api::{Action, Command};
 
+use self::args::{Args, Verb};
+use self::cluster::node::ClusterVerb;
+use self::crm::customer::CustomerVerb;
+use self::crm::record::RecordVerb;
+use self::outbound::campaign::CampaignVerb;
+use self::outbound::task::{OptOutVerb, TaskVerb};
+use self::pbx::extension::ExtensionVerb;
+use self::pbx::phone::PhoneVerb;
+use self::site::SiteVerb;
+use self::voicemail::MailboxVerb;
 use crate::client::{Client, segment};
 use crate::endpoint::Access;
 use crate::error::{Exit, Failure};
 use crate::files::{self, Files};
 use crate::render::{self, Output, shape};
 use crate::{console, limits, nodes};
-use args::{Args, ClusterVerb, ExtensionVerb, PhoneVerb, SiteVerb, Verb};
-use campaign::CampaignVerb;
-use customer::CustomerVerb;
-use mailbox::MailboxVerb;
-use record::RecordVerb;
-use recording::RecordingVerb;
-use task::{OptOutVerb, TaskVerb};
 
 /// Everything a command needs.
-struct Session {
+pub struct Session {
     client: Client,
     output: Output,
 }
@@ -162,70 +124,70 @@ fn carry_out(
     session: impl Fn() -> Result<Session, Failure>,
 ) -> Result<Exit, Failure> {
     match verb {
-        Verb::Login(login) => login::run(output, given, &login),
-        Verb::Logout => login::logout(&session()?),
-        Verb::User { verb } => user::run(&session()?, verb),
+        Verb::Login(login) => security::login::run(output, given, &login),
+        Verb::Logout => security::login::logout(&session()?),
+        Verb::User { verb } => security::user::run(&session()?, verb),
         Verb::Site { verb } => site::run(output, verb, session),
         Verb::Console(wanted) => console::run(session()?.client, &wanted).map(|()| Exit::Done),
-        Verb::Events { from, limit } => events::run(&session()?, &from, limit),
-        Verb::Explain { code } => error_page::run(output, &code),
-        Verb::Doctor => doctor::run(&session()?),
-        Verb::Node { verb } => node::run(&session()?, verb),
+        Verb::Events { from, limit } => operations::events::run(&session()?, &from, limit),
+        Verb::Explain { code } => operations::error_page::run(output, &code),
+        Verb::Doctor => operations::doctor::run(&session()?),
+        Verb::Node { verb } => cluster::node::run(&session()?, verb),
         Verb::Agent { verb: None } => crate::agent::run(session()?.client).map(|()| Exit::Done),
-        Verb::Agent { verb: Some(verb) } => agent::run(&session()?, verb),
+        Verb::Agent { verb: Some(verb) } => acd::agent::run(&session()?, verb),
         Verb::Call { verb } => call::run(&session()?, verb),
         Verb::Recording { verb } => recording::run(&session()?, verb),
-        Verb::Say(wanted) => say::run(&session()?, wanted),
-        Verb::Mailbox { verb } => mailbox::run(&session()?, verb),
-        Verb::Hours { verb } => hours::run(&session()?, verb),
-        Verb::Limit { verb } => limit::run(&session()?, verb),
-        Verb::Ban { verb } => limit::ban(&session()?, verb),
-        Verb::Customer { verb } => customer::run(&session()?, verb),
-        Verb::Segment { verb } => segments::run(&session()?, verb),
-        Verb::Campaign { verb } => campaign::run(&session()?, verb),
-        Verb::Task { verb } => task::run(&session()?, verb),
-        Verb::Optout { verb, client } => task::opt_out(&session()?, verb, client),
-        Verb::Statement { verb } => statement::run(&session()?, &verb),
-        Verb::Record { verb } => record::run(&session()?, verb),
-        Verb::Case { verb } => case::run(&session()?, verb),
-        Verb::Faq { verb, client } => faq::run(&session()?, verb, client),
-        Verb::Interaction { verb } => interaction::run(&session()?, verb),
-        Verb::Why { call } => why::run(&session()?, &call),
-        Verb::Extension { verb } => extension::run(&session()?, verb),
-        Verb::Phone { verb } => phone::run(&session()?, verb),
-        Verb::Token { verb } => token::run(&session()?, verb),
-        Verb::Audit(asked) => token::audit(&session()?, &asked),
+        Verb::Say(wanted) => ivr::tts::run(&session()?, wanted),
+        Verb::Mailbox { verb } => voicemail::run(&session()?, verb),
+        Verb::Hours { verb } => pbx::hours::run(&session()?, verb),
+        Verb::Limit { verb } => security::limit::run(&session()?, verb),
+        Verb::Ban { verb } => security::limit::ban(&session()?, verb),
+        Verb::Customer { verb } => crm::customer::run(&session()?, verb),
+        Verb::Segment { verb } => crm::segments::run(&session()?, verb),
+        Verb::Campaign { verb } => outbound::campaign::run(&session()?, verb),
+        Verb::Task { verb } => outbound::task::run(&session()?, verb),
+        Verb::Optout { verb, client } => outbound::task::opt_out(&session()?, verb, client),
+        Verb::Statement { verb } => statistics::statement::run(&session()?, &verb),
+        Verb::Record { verb } => crm::record::run(&session()?, verb),
+        Verb::Case { verb } => crm::case::run(&session()?, verb),
+        Verb::Faq { verb, client } => desktop::faq::run(&session()?, verb, client),
+        Verb::Interaction { verb } => conversation::run(&session()?, verb),
+        Verb::Why { call } => call::why::run(&session()?, &call),
+        Verb::Extension { verb } => pbx::extension::run(&session()?, verb),
+        Verb::Phone { verb } => pbx::phone::run(&session()?, verb),
+        Verb::Token { verb } => security::token::run(&session()?, verb),
+        Verb::Audit(asked) => security::token::audit(&session()?, &asked),
         Verb::Cluster {
             verb: ClusterVerb::Show,
-        } => lists::cluster(&session()?),
-        Verb::Clock { verb } => clock::run(&session()?, verb),
-        Verb::Registration { verb } => lists::registrations(&session()?, &verb),
-        Verb::Queue { verb } => listing::queue(&session()?, verb),
-        Verb::Callback { verb } => lists::callback(&session()?, verb),
-        Verb::Trunk { verb } => lists::trunk(&session()?, verb),
-        Verb::Route { verb } => lists::route(&session()?, verb),
-        Verb::Flow { verb } => lists::flow(&session()?, verb),
-        Verb::LookUp { verb } => lists::look_up(&session()?, &verb),
-        Verb::Alarm { verb } => alarm::run(&session()?, &verb),
-        Verb::Actor { verb } => actor::run(&session()?, verb),
-        Verb::Blocklist { verb } => blocklist::run(&session()?, verb),
+        } => cluster::node::cluster(&session()?),
+        Verb::Clock { verb } => cluster::clock::run(&session()?, verb),
+        Verb::Registration { verb } => pbx::extension::registrations(&session()?, &verb),
+        Verb::Queue { verb } => acd::queue::queue(&session()?, verb),
+        Verb::Callback { verb } => acd::callback::callback(&session()?, verb),
+        Verb::Trunk { verb } => trunk::trunk(&session()?, verb),
+        Verb::Route { verb } => pbx::route::route(&session()?, verb),
+        Verb::Flow { verb } => ivr::flow::flow(&session()?, verb),
+        Verb::LookUp { verb } => ivr::flow::look_up(&session()?, &verb),
+        Verb::Alarm { verb } => operations::alarm::run(&session()?, &verb),
+        Verb::Actor { verb } => cluster::actor::run(&session()?, verb),
+        Verb::Blocklist { verb } => pbx::blocklist::run(&session()?, verb),
         Verb::Fax { verb } => fax::run(&session()?, verb),
         Verb::Transcript { verb } => transcript::run(&session()?, verb),
         Verb::Training { verb } => training::run(&session()?, verb),
-        Verb::Outage { verb } => outage::run(&session()?, verb),
-        Verb::Target { verb } => target::run(&session()?, verb),
-        Verb::Canary { verb } => target::canary(&session()?, verb),
-        Verb::Certificate { verb } => certificate::run(&session()?, verb),
-        Verb::Import { verb } => import_runs::run(&session()?, verb),
-        Verb::Restore { verb } => restore_hold::run(&session()?, verb),
-        Verb::DeadLetter { verb } => dead_letter::run(&session()?, verb),
-        Verb::Review { verb } => review::run(&session()?, verb),
-        Verb::Cdr { verb } => cdr::run(&session()?, &verb),
-        Verb::Report { verb } => report::run(&session()?, verb),
-        Verb::Figures(asked) => figures::run(&session()?, &asked),
-        Verb::Forecast(args) => planning::forecast::run(output, &args, session),
-        Verb::Staffing(args) => planning::staffing::run(output, &args),
-        Verb::Shift { verb } => planning::shift::run(&session()?, verb),
+        Verb::Outage { verb } => acd::outage::run(&session()?, verb),
+        Verb::Target { verb } => targets::run(&session()?, verb),
+        Verb::Canary { verb } => targets::canary(&session()?, verb),
+        Verb::Certificate { verb } => security::certificate::run(&session()?, verb),
+        Verb::Import { verb } => crm::import_runs::run(&session()?, verb),
+        Verb::Restore { verb } => operations::restore_hold::run(&session()?, verb),
+        Verb::DeadLetter { verb } => operations::dead_letter::run(&session()?, verb),
+        Verb::Review { verb } => quality::run(&session()?, verb),
+        Verb::Cdr { verb } => call::cdr::run(&session()?, &verb),
+        Verb::Report { verb } => statistics::report::run(&session()?, verb),
+        Verb::Figures(asked) => statistics::figures::run(&session()?, &asked),
+        Verb::Forecast(args) => acd::planning::forecast::run(output, &args, session),
+        Verb::Staffing(args) => acd::planning::staffing::run(output, &args),
+        Verb::Shift { verb } => acd::planning::shift::run(&session()?, verb),
     }
 }
 
@@ -274,10 +236,10 @@ fn patience(verb: &Verb) -> Duration {
             verb: RecordingVerb::Export { .. },
         }
         | Verb::Interaction {
-            verb: interaction::InteractionVerb::Download { .. },
+            verb: conversation::InteractionVerb::Download { .. },
         }
         | Verb::Report {
-            verb: report::ReportVerb::Html(_),
+            verb: statistics::report::ReportVerb::Html(_),
         }
         | Verb::Mailbox {
             verb: MailboxVerb::Export { .. },

@@ -11,7 +11,7 @@ use strowger_table::date::DateOrder;
 use strowger_table::{Error, Locale, Options, Row, Schema, Source, Table};
 
 use super::Session;
-use super::rejected::Rejects;
+use super::reject_file::Rejects;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, Shape, shape};

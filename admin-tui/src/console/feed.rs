@@ -160,7 +160,7 @@ pub fn link(client: &Client, call: String, to: &Sender<Msg>) {
     let (client, to) = (client.clone(), to.clone());
     tokio::task::spawn_blocking(move || {
         let made = if call.starts_with("rev_") {
-            Ok(crate::cli::review::page_url(&client, &call))
+            Ok(crate::cli::quality::page_url(&client, &call))
         } else {
             crate::cli::link_to_recording(&client, &call).map(|(link, _)| link)
         };

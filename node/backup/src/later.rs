@@ -20,7 +20,7 @@ use strowger_core::state::{decode_row, encode_row};
 use strowger_core::time::TimeMs;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::secrets::{SealKey, Vault};
-use strowger_service::do_not_call;
+use strowger_service::outbound::do_not_call;
 
 use crate::Manifest;
 use crate::erased::{Search, of_secret};

@@ -4,7 +4,7 @@ use strowger_core::conversation::{Attachment, ConversationChange, ConversationRe
 use strowger_core::limits::OPEN_CONVERSATIONS;
 use strowger_platform::fault::{Fault, code};
 use strowger_service::error::Refused;
-use strowger_service::{NodeContext, conversations};
+use strowger_service::{NodeContext, conversation};
 
 use crate::attachment::File;
 
@@ -19,10 +19,10 @@ pub(crate) async fn store(
     }
     for file in files {
         let stored =
-            conversations::upload(context, None, &file.name, &file.media_type, &file.bytes).await?;
+            conversation::upload(context, None, &file.name, &file.media_type, &file.bytes).await?;
         inbound.content.attachments.push(stored);
     }
-    conversations::receive(context, inbound).await
+    conversation::receive(context, inbound).await
 }
 
 /// Anticipates a refusal, so that retries do not fill the disk with orphaned uploads.

@@ -16,7 +16,7 @@ use strowger_delivery::http_post::{self, Answer, Post};
 use strowger_platform::egress::signing_key;
 use strowger_platform::http_client::authorities;
 use strowger_service::error::Refused;
-use strowger_service::{NodeContext, conversations};
+use strowger_service::{NodeContext, conversation};
 
 use crate::attachment::File;
 use crate::connector::{Connector, Session, blocking};
@@ -105,7 +105,7 @@ impl Receipt {
     /// # Errors
     /// When the account has sent no such message, or the receipt was not committed.
     pub async fn store(self, context: &NodeContext, account: &AccountId) -> Result<(), Refused> {
-        match conversations::receipt(context, account, &self.id, self.error).await? {
+        match conversation::receipt(context, account, &self.id, self.error).await? {
             true => Ok(()),
             false => Err(Refused::not_found(format!("sent message {}", self.id))),
         }

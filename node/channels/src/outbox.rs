@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use strowger_core::conversation::{Attachment, ConversationRow, Message, MessageId, SendResult};
 use strowger_platform::fault::code;
-use strowger_service::conversations;
+use strowger_service::conversation;
 
 use crate::connector::{Session, reason};
 use crate::limits;
@@ -12,7 +12,7 @@ use crate::limits;
 impl Session {
     /// Waits until a message can be claimed. Cancel-safe.
     pub async fn due(&self) {
-        conversations::outbox_due(&self.context, &self.id).await;
+        conversation::outbox_due(&self.context, &self.id).await;
     }
 
     /// Claims up to `max` messages. With `resend`, those whose lease has expired are included.
@@ -25,7 +25,7 @@ impl Session {
         lease: Duration,
         resend: bool,
     ) -> Result<Vec<(ConversationRow, Message)>, String> {
-        conversations::claim(&self.context, &self.id, max, lease, resend)
+        conversation::claim(&self.context, &self.id, max, lease, resend)
             .await
             .map_err(reason)
     }
@@ -33,7 +33,7 @@ impl Session {
     /// Commits the result of an attempt. It retries through a loss of quorum, since only this node knows the result.
     pub async fn settle(&self, id: MessageId, result: SendResult) {
         while let Err(refused) =
-            conversations::settle(&self.context, &self.id, id, result.clone()).await
+            conversation::settle(&self.context, &self.id, id, result.clone()).await
         {
             if ![code::NO_QUORUM, code::OUTCOME_UNKNOWN, code::BUSY].contains(&&*refused.0.code) {
                 tracing::warn!(%id, error = refused.0.what, "cannot record a delivery result");
@@ -104,7 +104,7 @@ impl Session {
     ) -> Result<Vec<(Attachment, Vec<u8>)>, String> {
         let mut files = Vec::new();
         for file in &message.content.attachments {
-            let bytes = conversations::download(&self.context, file.id)
+            let bytes = conversation::download(&self.context, file.id)
                 .await
                 .map_err(reason)?;
             files.push((file.clone(), bytes));

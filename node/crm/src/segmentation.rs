@@ -16,7 +16,7 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, CrmChange, Reply};
 use strowger_service::NodeContext;
-use strowger_service::quorum::leads;
+use strowger_service::cluster::quorum::leads;
 use tokio::runtime::Handle;
 use tokio::time::MissedTickBehavior;
 

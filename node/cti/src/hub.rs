@@ -10,8 +10,8 @@ use strowger_core::ids::{AgentId, CallId, Extension};
 use strowger_core::security::access::Role;
 use strowger_core::state::{SharedState, State};
 use strowger_platform::masking::Mask;
-use strowger_service::access_scope::{AccessScope, Thing};
-use strowger_service::principal::Bearer;
+use strowger_service::security::access_scope::{AccessScope, Thing};
+use strowger_service::security::principal::Bearer;
 use tokio::sync::broadcast;
 
 use crate::feed::{Entry, Feed};

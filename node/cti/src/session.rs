@@ -8,11 +8,11 @@ use strowger_api as api;
 use strowger_core::ids::Extension;
 use strowger_core::security::access::Author;
 use strowger_platform::fault::{Fault, code};
-use strowger_service::access_scope::{AccessScope, Thing};
-use strowger_service::availability::catch_read_error;
+use strowger_service::cluster::availability::catch_read_error;
 use strowger_service::error::Refused;
-use strowger_service::login;
-use strowger_service::principal::{Bearer, unauthorized, within};
+use strowger_service::security::access_scope::{AccessScope, Thing};
+use strowger_service::security::login;
+use strowger_service::security::principal::{Bearer, unauthorized, within};
 use tokio::sync::broadcast;
 use tokio::time::timeout;
 

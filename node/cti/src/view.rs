@@ -11,8 +11,8 @@ use strowger_core::pbx::blf::BlfToggle;
 use strowger_core::state::{Of, State};
 use strowger_core::time::TimeMs;
 use strowger_platform::masking::{HIDDEN, Mask};
-use strowger_service::access_scope::{ANONYMOUS, AccessScope};
-use strowger_service::view::agent_name;
+use strowger_service::security::access_scope::{ANONYMOUS, AccessScope};
+use strowger_service::view::acd::agent_name;
 
 /// The updates since the last batch. It is empty if only tokens changed.
 pub struct Batch {

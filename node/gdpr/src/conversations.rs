@@ -66,13 +66,13 @@ pub(crate) fn path(file: &Attachment) -> String {
 /// A conversation with its transcript.
 pub(crate) fn describe(context: &NodeContext, rows: &dyn RowsRead, row: &ConversationRow) -> Value {
     let now = context.now();
-    let mut value = json!(view::conversations::conversation(
+    let mut value = json!(view::conversation::conversation(
         &context.state.read(),
         row,
         now
     ));
     value["messages"] = messages(rows, row)
-        .map(|message| json!(view::conversations::message(&message)))
+        .map(|message| json!(view::conversation::message(&message)))
         .collect();
     value
 }

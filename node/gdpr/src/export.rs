@@ -477,7 +477,7 @@ impl<'a> Dossier<'a> {
             .chain(&person.shared)
             .map(|number| BlockRow::key_of(&self.subject.tenant, &number.to_string()));
         keys.filter_map(|key| state.blocklist.get(&key))
-            .map(|row| value(&view::blocklist::blocked_caller(row)))
+            .map(|row| value(&view::pbx::blocklist::blocked_caller(row)))
             .collect()
     }
 
@@ -507,7 +507,7 @@ impl<'a> Dossier<'a> {
                 let numbers = person.numbers.iter().chain(&person.shared);
                 let own = numbers.flat_map(|number| dnc_entries(rows, tenant, *number));
                 return own
-                    .map(|row| value(&view::tasks::opt_out(&row)))
+                    .map(|row| value(&view::outbound::tasks::opt_out(&row)))
                     .try_for_each(give);
             }
             _ => {
@@ -517,12 +517,12 @@ impl<'a> Dossier<'a> {
                 return match part {
                     "customer" => {
                         let card = read_customer(rows, tenant, id);
-                        card.map_or(Ok(()), |card| give(value(&view::customer(&card))))
+                        card.map_or(Ok(()), |card| give(value(&view::crm::customer(&card))))
                     }
                     "versions" => {
                         let versions = versions(rows, tenant, &HistoryOf::Customer(id.clone()));
-                        let former = view::history(&versions).into_iter().skip(1);
-                        let all = former.chain(view::merged_history(rows, tenant, id));
+                        let former = view::crm::history(&versions).into_iter().skip(1);
+                        let all = former.chain(view::crm::merged_history(rows, tenant, id));
                         all.map(|one| value(&one)).try_for_each(give)
                     }
                     "records" => self.records(id, give),
@@ -542,22 +542,25 @@ impl<'a> Dossier<'a> {
     fn told(&self, part: &str, key: &[u8]) -> Option<Value> {
         let (rows, tenant) = (&*self.rows, &self.subject.tenant);
         Some(match part {
-            "calls" => value(&view::cdr(key, &decode_row(&rows.get(Table::Cdr, key)?)?)),
+            "calls" => value(&view::call::cdr(
+                key,
+                &decode_row(&rows.get(Table::Cdr, key)?)?,
+            )),
             "cases" => {
                 let case: Case = decode_row(&rows.get(Table::Case, key)?)?;
-                let mut told = value(&view::case(rows, &self.subject.site, &case));
+                let mut told = value(&view::crm::case(rows, &self.subject.site, &case));
                 let versions = versions(rows, tenant, &HistoryOf::Case(case.id));
-                told["versions"] = value(&view::history(&versions));
+                told["versions"] = value(&view::crm::history(&versions));
                 told
             }
-            "tasks" => value(&view::tasks::task(&decode_row(
+            "tasks" => value(&view::outbound::tasks::task(&decode_row(
                 &rows.get(Table::Task, key)?,
             )?)),
             "audit" => {
                 let row: AuditRow = decode_row(&rows.get(Table::Audit, key)?)?;
                 json!({ "at": row.at.rfc3339(), "what": row.what, "on": row.on })
             }
-            _ => value(&view::event(
+            _ => value(&view::operations::event(
                 key,
                 decode_row(&rows.get(Table::Event, key)?)?,
             )?),
@@ -577,8 +580,8 @@ impl<'a> Dossier<'a> {
                 let page = records_of(rows, tenant, customer, kind, last.as_ref(), most);
                 for record in &page {
                     let of = HistoryOf::Record(kind.clone(), record.content.id.clone());
-                    let mut told = value(&view::record(record));
-                    told["versions"] = value(&view::history(&versions(rows, tenant, &of)));
+                    let mut told = value(&view::crm::record(record));
+                    told["versions"] = value(&view::crm::history(&versions(rows, tenant, &of)));
                     give(told)?;
                 }
                 match page.into_iter().next_back() {
@@ -609,7 +612,7 @@ impl<'a> Dossier<'a> {
             for (key, row) in &page {
                 let place = key.get(timeline.len()..).unwrap_or_default();
                 if let Some(contact) = decode_row::<Interaction>(row) {
-                    give(value(&view::interaction(place, &contact)))?;
+                    give(value(&view::crm::interaction(place, &contact)))?;
                 }
             }
         }

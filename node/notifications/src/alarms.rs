@@ -12,7 +12,7 @@ use strowger_platform::alarms::Severity;
 use strowger_platform::config::Mail;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
-use strowger_service::access_scope::AccessScope;
+use strowger_service::security::access_scope::AccessScope;
 
 use crate::limits;
 use crate::voicemail::rest;

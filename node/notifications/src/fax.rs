@@ -13,7 +13,7 @@ use strowger_platform::alarms::Severity;
 use strowger_platform::config::Mail;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
-use strowger_service::customers::reading;
+use strowger_service::crm::customers::reading;
 use tokio::time::Instant;
 
 use crate::limits;

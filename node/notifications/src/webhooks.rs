@@ -22,8 +22,9 @@ use strowger_platform::egress::signing_key;
 use strowger_platform::fault::code;
 use strowger_platform::http_client::authorities;
 use strowger_platform::masking::Mask;
-use strowger_service::access_scope::{AccessScope, Watch};
-use strowger_service::{NodeContext, cdr_search, view};
+use strowger_service::call::cdr_search;
+use strowger_service::security::access_scope::{AccessScope, Watch};
+use strowger_service::{NodeContext, view};
 use tokio::time::{Instant, MissedTickBehavior, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -295,9 +296,9 @@ impl Sender {
         let (index, part) = event_position(key)?;
         // A cluster that was founded from a backup counts its events anew.
         let id = format!("{index}-{part}-{}", event.at.0);
-        let mut event = view::event(key, event)?;
+        let mut event = view::operations::event(key, event)?;
         if let Some((key, row)) = record {
-            let record = serde_json::to_value(view::cdr(&key, &row)).ok()?;
+            let record = serde_json::to_value(view::call::cdr(&key, &row)).ok()?;
             event.fields.insert("record".to_owned(), record);
         }
         let site = self.context.state.read().site(&self.hook.tenant).cloned();

@@ -9,8 +9,9 @@ use strowger_core::outbound::task::keys;
 use strowger_core::ports::Table;
 use strowger_core::site::Site;
 use strowger_core::state::command::{Refusal, Reply, TaskChange};
-use strowger_service::quorum::leads;
-use strowger_service::{NodeContext, dnc_repair};
+use strowger_service::NodeContext;
+use strowger_service::cluster::quorum::leads;
+use strowger_service::outbound::dnc_repair;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::{propose, sites};

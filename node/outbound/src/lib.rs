@@ -18,8 +18,8 @@ use strowger_core::site::{CampaignSpec, Site};
 use strowger_core::state::command::{Command, CrmChange, Reply, TaskBatch, TaskChange};
 use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
-use strowger_service::campaign_rule::{Look, Most, Portion};
-use strowger_service::quorum::leads;
+use strowger_service::cluster::quorum::leads;
+use strowger_service::outbound::campaign_rule::{Look, Most, Portion};
 use tokio::time::MissedTickBehavior;
 
 /// While this node leads, fills call lists, runs agentless campaigns and raises alarms about stalled campaigns.

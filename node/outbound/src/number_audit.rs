@@ -19,10 +19,11 @@ use strowger_core::state::command::{CrmChange, NewOptOut, TaskChange};
 use strowger_dialplan::phone;
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
-use strowger_service::customers::{propose, reading};
+use strowger_service::NodeContext;
+use strowger_service::cluster::quorum::leads;
+use strowger_service::crm::customers::{propose, reading};
 use strowger_service::error::Refused;
-use strowger_service::quorum::leads;
-use strowger_service::{NodeContext, dnc_repair};
+use strowger_service::outbound::dnc_repair;
 use tokio::time::{sleep, timeout};
 
 use crate::{limits, sites};

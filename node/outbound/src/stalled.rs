@@ -13,8 +13,8 @@ use strowger_core::time::TimeMs;
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
-use strowger_service::quorum::leads;
-use strowger_service::view::stalled_campaign::{HeldUp, held_up};
+use strowger_service::cluster::quorum::leads;
+use strowger_service::view::outbound::stalled_campaign::{HeldUp, held_up};
 use tokio::time::MissedTickBehavior;
 
 use super::sites;

@@ -3,7 +3,7 @@
 use strowger_core::conversation::Medium;
 use strowger_core::ivr::speech::Language;
 use strowger_document::Cell;
-use strowger_service::view::call_summary::clock;
+use strowger_service::view::call::summary::clock;
 use strowger_site::screen_pop_url::escape;
 
 /// Stands for an undefined value.

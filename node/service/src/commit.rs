@@ -9,11 +9,10 @@ use strowger_core::state::command::{Command, Reply};
 use strowger_platform::fault::{Fault, code};
 use tokio::time::{Instant, sleep};
 
-use crate::NodeContext;
-use crate::customers::reading;
+use crate::crm::customers::reading;
 use crate::error::Refused;
-use crate::limits;
-use crate::principal::signed;
+use crate::security::principal::signed;
+use crate::{NodeContext, limits};
 
 /// Letters of a command id or of a reason.
 pub const WORDS_MAX: usize = 128;

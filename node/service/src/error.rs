@@ -13,7 +13,7 @@ use strowger_platform::toml_reader::nearest;
 use strowger_site::range;
 
 use crate::limits;
-use crate::principal::unauthorized;
+use crate::security::principal::unauthorized;
 
 /// An error response. Its status follows from the code.
 #[derive(Debug)]

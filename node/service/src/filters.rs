@@ -10,13 +10,13 @@ use strowger_dialplan::numbering;
 use strowger_platform::fault::{Fault, code};
 use strowger_statistics::Of;
 
-use super::customers::{by_name, desk, reading};
-use super::{NodeContext, operations};
-use crate::access_scope::AccessScope;
+use super::NodeContext;
+use crate::crm::customers::{by_name, desk, reading};
 use crate::error::Refused;
-use crate::limits;
-use crate::principal::{Bearer, scope};
-use crate::view;
+use crate::security::access_scope::AccessScope;
+use crate::security::permissions;
+use crate::security::principal::{Bearer, scope};
+use crate::{limits, view};
 
 impl NodeContext {
     /// The id of the thing that a filter names; `None` without a filter.
@@ -66,7 +66,8 @@ fn meant(state: &State, scope: &AccessScope, of: Of, word: &str) -> Result<Strin
         .filter(|(_, id)| seen(id))
         .map(|(tenant, id)| {
             let site = state.site(&tenant).filter(|_| of == Of::Agent);
-            let name = site.and_then(|site| view::agent_name(site, &AgentId::from(id.as_str())));
+            let name =
+                site.and_then(|site| view::acd::agent_name(site, &AgentId::from(id.as_str())));
             (id, name)
         })
         .collect();
@@ -115,7 +116,7 @@ pub async fn customer(
         return Ok(None);
     };
     let (bearer, id) = (Bearer::present()?, CustomerId::from(word));
-    let may_list = operations::of_request("GET", "/v1/customers")
+    let may_list = permissions::of_request("GET", "/v1/customers")
         .any(|one| one.permits(bearer.role, &bearer.scope));
     if !may_list {
         return Ok(Some(id));

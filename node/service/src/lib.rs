@@ -1,45 +1,24 @@
 //! The application layer that HTTP routes and background jobs share: the [`NodeContext`], authorisation, commits,
 //! and the views that turn state into API objects.
 
-pub mod access_scope;
-mod alarm_events;
-pub mod availability;
-pub mod billing;
-pub mod boards;
-pub mod campaign_rule;
-pub mod cdr_search;
-pub mod chat_limits;
+pub mod acd;
+pub mod call;
 pub mod clients;
+pub mod cluster;
 pub mod commit;
-pub mod conversations;
-pub mod customer_names;
-pub mod customers;
+pub mod conversation;
+pub mod crm;
 pub mod desktop;
-pub mod dnc_repair;
-pub mod do_not_call;
 pub mod error;
-pub mod event_readers;
-pub mod faq;
-pub mod fields;
 pub mod filters;
 pub mod limits;
-pub mod links;
-pub mod liveness;
-pub mod login;
-pub mod name_search;
-pub mod notes;
-pub mod open_alarms;
 pub mod operations;
-pub mod page_phone;
-pub mod planning;
-pub mod playback_audit;
-pub mod principal;
-pub mod provisioning;
-pub mod queue_log;
-pub mod quorum;
-pub mod rate_limit;
+pub mod outbound;
+pub mod pbx;
+pub mod recording;
 pub mod response_cache;
-pub mod scrub;
+pub mod security;
+pub mod statistics;
 pub mod view;
 
 use std::collections::{BTreeSet, HashMap};
@@ -74,7 +53,7 @@ use strowger_statistics::mos::ScoreCounts;
 use strowger_statistics::rolling::Rolling;
 use tokio_util::sync::CancellationToken;
 
-use crate::provisioning::PhoneFiles;
+use crate::pbx::provisioning::PhoneFiles;
 
 /// The rest of the node, as the interface sees it.
 #[async_trait]
@@ -232,43 +211,43 @@ pub struct NodeContext {
     /// Imports run one at a time.
     pub imports: tokio::sync::Semaphore,
     /// The readers of events that are connected.
-    pub readers: event_readers::Readers,
+    pub readers: crate::operations::event_readers::Readers,
     /// Subscriptions to conversations, inboxes and outboxes.
-    pub conversations: conversations::Subscriptions,
+    pub conversations: crate::conversation::Subscriptions,
     /// The broken invariants that the last check of the state found, as texts.
     pub broken: parking_lot::Mutex<Vec<String>>,
     /// Checks since the start that found a broken invariant.
     pub breaches: AtomicU64,
     /// Requests that were refused for want of rights.
-    pub forbidden: principal::Forbidden,
+    pub forbidden: crate::security::principal::Forbidden,
     /// How many commands each token may still give.
-    pub allowance: rate_limit::Allowance,
+    pub allowance: crate::security::rate_limit::Allowance,
     /// The limits of web chat visitors.
-    pub chat: chat_limits::ChatLimits,
+    pub chat: crate::conversation::chat_limits::ChatLimits,
     /// Login rate limits and the identity provider.
-    pub logins: login::Logins,
+    pub logins: crate::security::login::Logins,
     /// Recordings that somebody has begun to hear lately.
-    pub heard: playback_audit::Heard,
+    pub heard: crate::recording::playback_audit::Heard,
     /// Texts that agents type now.
-    pub notes: notes::Notes,
+    pub notes: crate::desktop::notes::Notes,
     /// The files of phones that set themselves up.
     pub phone_files: PhoneFiles,
     /// Phones in the pages of agents.
-    pub page_phones: page_phone::PagePhones,
+    pub page_phones: crate::desktop::softphone::PagePhones,
     /// Since when each alarm exists.
-    pub open_alarms: open_alarms::OpenAlarms,
+    pub open_alarms: crate::operations::open_alarms::OpenAlarms,
     /// Nodes that were admitted and have not started.
-    pub newcomers: open_alarms::Newcomers,
+    pub newcomers: crate::operations::open_alarms::Newcomers,
     /// When a majority was reached last.
-    pub reached: quorum::Reached,
+    pub reached: crate::cluster::quorum::Reached,
     /// The last sign of life of signalling and calls.
-    pub sign_of_life: liveness::SignOfLife,
+    pub sign_of_life: crate::cluster::liveness::SignOfLife,
     /// The counts of the past that the board needs.
     pub recent: Rolling,
     /// The boards made last.
-    pub boards: boards::Boards,
+    pub boards: crate::acd::board_cache::Boards,
     /// The usual questions of the site.
-    pub questions: faq::Questions,
+    pub questions: crate::desktop::faq_cache::Questions,
     /// The archive of recordings, if the node file has one.
     pub archive: OnceLock<Arc<Archive>>,
 }
@@ -312,10 +291,13 @@ impl NodeContext {
     }
 
     /// Tells an agent's actor that a desktop is open, if this is the scope of an agent's token.
-    pub fn desktop_seen(&self, scope: &access_scope::AccessScope) {
+    pub fn desktop_seen(&self, scope: &crate::security::access_scope::AccessScope) {
         let tenant = tenant(&self.state.read());
-        if let (access_scope::AccessScope::Agent(agent), Some(tenant), Some(host)) =
-            (scope, tenant, self.gauges.actors())
+        if let (
+            crate::security::access_scope::AccessScope::Agent(agent),
+            Some(tenant),
+            Some(host),
+        ) = (scope, tenant, self.gauges.actors())
         {
             host.hint(ActorId::Agent((tenant, agent.clone())), Hint::DesktopSeen);
         }
@@ -359,24 +341,24 @@ impl NodeContext {
             continuous_backup: tokio::sync::watch::Sender::new(None),
             person_files: Arc::new(tokio::sync::Semaphore::new(limits::PERSON_FILES_MAX)),
             imports: tokio::sync::Semaphore::new(1),
-            readers: event_readers::Readers::default(),
-            conversations: conversations::Subscriptions::default(),
+            readers: crate::operations::event_readers::Readers::default(),
+            conversations: crate::conversation::Subscriptions::default(),
             broken: parking_lot::Mutex::default(),
             breaches: AtomicU64::new(0),
-            forbidden: principal::Forbidden::default(),
-            allowance: rate_limit::Allowance::default(),
-            chat: chat_limits::ChatLimits::default(),
-            logins: login::Logins::default(),
-            heard: playback_audit::Heard::default(),
-            notes: notes::Notes::default(),
+            forbidden: crate::security::principal::Forbidden::default(),
+            allowance: crate::security::rate_limit::Allowance::default(),
+            chat: crate::conversation::chat_limits::ChatLimits::default(),
+            logins: crate::security::login::Logins::default(),
+            heard: crate::recording::playback_audit::Heard::default(),
+            notes: crate::desktop::notes::Notes::default(),
             phone_files: PhoneFiles::default(),
-            page_phones: page_phone::PagePhones::default(),
-            open_alarms: open_alarms::OpenAlarms::default(),
-            newcomers: open_alarms::Newcomers::default(),
-            reached: quorum::Reached::default(),
-            sign_of_life: liveness::SignOfLife::default(),
-            boards: boards::Boards::default(),
-            questions: faq::Questions::default(),
+            page_phones: crate::desktop::softphone::PagePhones::default(),
+            open_alarms: crate::operations::open_alarms::OpenAlarms::default(),
+            newcomers: crate::operations::open_alarms::Newcomers::default(),
+            reached: crate::cluster::quorum::Reached::default(),
+            sign_of_life: crate::cluster::liveness::SignOfLife::default(),
+            boards: crate::acd::board_cache::Boards::default(),
+            questions: crate::desktop::faq_cache::Questions::default(),
         })
     }
 
@@ -399,7 +381,7 @@ impl NodeContext {
         ];
         let wrong = checks.into_iter().filter(|(wrong, _)| *wrong);
         let mut why: Vec<String> = wrong.map(|(_, why)| why.to_owned()).collect();
-        why.extend(view::machines::unable(
+        why.extend(crate::view::cluster::hosts::unable(
             &self.state.read(),
             NodeId(self.cluster.node()),
         ));
@@ -410,7 +392,8 @@ impl NodeContext {
     /// or the network for its service addresses.
     pub fn is_hindered(&self) -> bool {
         let own = NodeId(self.cluster.node());
-        self.reaches_majority() && !view::machines::unable(&self.state.read(), own).is_empty()
+        self.reaches_majority()
+            && !crate::view::cluster::hosts::unable(&self.state.read(), own).is_empty()
     }
 
     /// Cluster time, never behind the last applied entry.

@@ -9,8 +9,8 @@ use strowger_core::call::{Caller, Cause, Codec, LegRole};
 use strowger_core::ids::{CallId, LegId, NodeId, QueueName};
 use strowger_core::security::access::{Author, Role};
 use strowger_core::state::command::{CallArrived, Command, Given, Observation, Reply};
-use strowger_service::access_scope::AccessScope;
-use strowger_service::operations::{Grant, OPERATIONS, Operation};
+use strowger_service::security::access_scope::AccessScope;
+use strowger_service::security::permissions::{Grant, OPERATIONS, Operation};
 use strowger_telephony::signalling::auto_answer;
 use tokio_tungstenite::tungstenite::Message;
 

@@ -227,7 +227,7 @@ async fn impossible_dnc_entry_blocks_the_real_number_and_raises_an_alarm() {
     };
     let change = CrmChange::Task(TaskChange::OptOut(vec![stored]));
     assert!(
-        strowger_service::customers::propose(&bench.context, None, change)
+        strowger_service::crm::customers::propose(&bench.context, None, change)
             .await
             .is_ok()
     );

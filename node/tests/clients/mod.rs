@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use strowger_core::ids::{CallId, ClientName};
 use strowger_core::ivr::speech::Language;
 use strowger_reporting::statements::{self, Reader};
-use strowger_service::billing::Month;
+use strowger_service::clients::billing::Month;
 
 use super::{Bench, SITE, bench, text_at, upload};
 

@@ -10,8 +10,8 @@ use strowger_core::operations::event::{self, EventRow};
 use strowger_core::operations::event_types::{EVENT_TYPES, fields};
 use strowger_core::state::command::Observation;
 use strowger_core::time::TimeMs;
-use strowger_service::access_scope::Watch;
-use strowger_service::operations::{OPERATIONS, Operation};
+use strowger_service::security::access_scope::Watch;
+use strowger_service::security::permissions::{OPERATIONS, Operation};
 
 use crate::access::answered;
 use crate::{Bench, text_at};

@@ -10,8 +10,8 @@ use strowger_core::security::access::Role;
 use strowger_core::security::ban::{Offence, Suspect};
 use strowger_core::state::command::{CallArrived, Command, Reply};
 use strowger_platform::masking::Mask;
-use strowger_service::access_scope::AccessScope;
-use strowger_service::operations::OPERATIONS;
+use strowger_service::security::access_scope::AccessScope;
+use strowger_service::security::permissions::OPERATIONS;
 
 use super::access::{AT_WORK, answered};
 use super::desk::ended;

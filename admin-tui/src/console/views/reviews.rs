@@ -3,7 +3,7 @@
 use strowger_api::ReviewSummary;
 
 use super::{Line, Look, agent_label, field, heading, percent, wrapped};
-use crate::cli::review::{comment_line, ratings};
+use crate::cli::quality::{comment_line, ratings};
 use crate::console::grid::{Cell, Column, Grid, Tone, left, maybe, right, row, vital, words};
 use crate::console::target::Kind;
 

@@ -7,7 +7,7 @@ use strowger_core::conversation::{
 };
 use strowger_core::limits::ATTACHMENT_BYTES;
 use strowger_platform::fault::code;
-use strowger_service::conversations;
+use strowger_service::conversation;
 
 use super::automatic::{Origin, Report};
 use super::parse::{self, Email};
@@ -15,8 +15,7 @@ use super::replay::{self, Novelty};
 use super::{mime, thread};
 use crate::attachment::File;
 use crate::connector::{Session, blocking, reason};
-use crate::inbound;
-use crate::limits;
+use crate::{inbound, limits};
 
 /// Commits a message with its cursor. One that can never be stored is returned with the reason.
 pub(super) async fn import(
@@ -41,7 +40,7 @@ pub(super) async fn import(
         && record_report(session, report).await?
     {
         // It quotes the customer's mail under the postmaster's address, where erasure would miss it.
-        conversations::set_cursor(context, &session.id, cursor.to_owned())
+        conversation::set_cursor(context, &session.id, cursor.to_owned())
             .await
             .map_err(reason)?;
         return Ok(None);
@@ -112,7 +111,7 @@ pub(super) async fn set_aside(
             stored => return stored.map(drop).map_err(reason),
         }
     }
-    conversations::receive(&session.context, message)
+    conversation::receive(&session.context, message)
         .await
         .map(drop)
         .map_err(reason)
@@ -124,7 +123,7 @@ async fn record_report(session: &Session, report: Report) -> Result<bool, String
     if !is_ours || report.failure.is_none() {
         return Ok(is_ours);
     }
-    conversations::receipt(
+    conversation::receipt(
         &session.context,
         &session.id,
         &report.message_id,
@@ -155,7 +154,7 @@ async fn auto_reply(session: &Session, received: MessageId, previous: Option<Con
         dedup,
     };
     if let Err(refused) =
-        conversations::act(&session.context, received.conversation, None, action).await
+        conversation::act(&session.context, received.conversation, None, action).await
     {
         tracing::warn!(%received, error = refused.0.what, "cannot queue an auto-reply");
     }

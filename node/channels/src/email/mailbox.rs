@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::fmt;
 
 use parking_lot::Mutex;
-use strowger_service::conversations;
+use strowger_service::conversation;
 
 use super::imap::{Imap, Listed};
 use super::import;
@@ -60,8 +60,8 @@ impl Cursor {
             blake3::hash(mailbox.as_bytes()).to_string(),
             imap.uid_validity
         );
-        let stored = conversations::cursor(&session.context, &session.id);
-        let is_rewound = conversations::is_rewound(&session.context, &session.id);
+        let stored = conversation::cursor(&session.context, &session.id);
+        let is_rewound = conversation::is_rewound(&session.context, &session.id);
         let cursor = match stored.and_then(|text| Self::parse(&text, &folder)) {
             Some(cursor) if !is_rewound => return Ok(cursor),
             Some(cursor) => Self {
@@ -79,7 +79,7 @@ impl Cursor {
                 }
             }
         };
-        conversations::set_cursor(&session.context, &session.id, cursor.to_string())
+        conversation::set_cursor(&session.context, &session.id, cursor.to_string())
             .await
             .map_err(reason)?;
         Ok(cursor)
@@ -143,7 +143,7 @@ impl Receiver {
             && erased.covers(session, raw, listed).await?
         {
             tracing::info!(account = %session.id, uid, "skipped the e-mail of an erased person");
-            return conversations::set_cursor(&session.context, &session.id, position)
+            return conversation::set_cursor(&session.context, &session.id, position)
                 .await
                 .map_err(reason);
         }

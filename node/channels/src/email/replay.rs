@@ -8,8 +8,8 @@ use strowger_core::crm::{ErasureRow, Mark, keys};
 use strowger_core::ports::Table;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
-use strowger_service::conversations;
-use strowger_service::customers::reading;
+use strowger_service::conversation;
+use strowger_service::crm::customers::reading;
 
 use super::imap::Listed;
 use super::parse;
@@ -88,7 +88,7 @@ impl ErasedSenders {
             (state.erasures.values().cloned().collect(), state.meta.index)
         };
         if !self.is_loaded {
-            conversations::readable(context, index).await;
+            conversation::readable(context, index).await;
             let prefix = keys::all_erased(&session.tenant);
             let confirmed = reading(context, move |rows| {
                 rows.scan(Table::Erased, &prefix, None, usize::MAX)
@@ -134,7 +134,7 @@ pub(super) async fn warn_agent(session: &Session, received: MessageId) {
         dedup: Some(format!("restore {received}")),
     };
     if let Err(refused) =
-        conversations::act(&session.context, received.conversation, None, action).await
+        conversation::act(&session.context, received.conversation, None, action).await
     {
         tracing::warn!(%received, error = refused.0.what, "cannot add a note to a reimported e-mail");
     }

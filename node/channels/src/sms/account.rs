@@ -9,7 +9,7 @@ use strowger_core::number::E164;
 use strowger_core::site::{AccountSpec, Site};
 use strowger_dialplan::{numbering, phone};
 use strowger_service::error::Refused;
-use strowger_service::{NodeContext, conversations};
+use strowger_service::{NodeContext, conversation};
 
 use super::limits;
 use crate::attachment::File;
@@ -72,9 +72,7 @@ impl<'a> Account<'a> {
             inbound.routing = Routing::Store;
         }
         inbound.content = Content::text(text);
-        conversations::receive(self.context, inbound)
-            .await
-            .map(drop)
+        conversation::receive(self.context, inbound).await.map(drop)
     }
 
     /// Stores unreadable data as an attachment.
@@ -107,7 +105,7 @@ impl<'a> Account<'a> {
 
     /// Returns once this node has applied the change.
     pub async fn commit(self, change: SmsChange) -> Result<(), Refused> {
-        conversations::propose(self.context, ConversationChange::Sms(change))
+        conversation::propose(self.context, ConversationChange::Sms(change))
             .await
             .map(drop)
     }
@@ -115,7 +113,7 @@ impl<'a> Account<'a> {
     /// Records a receipt; false if no message has this id.
     pub async fn receipt(self, id: &str, failure: Option<String>) -> Result<bool, Refused> {
         Ok(id.len() <= limits::ID_CHARACTERS
-            && conversations::receipt(self.context, self.id, id, failure).await?)
+            && conversation::receipt(self.context, self.id, id, failure).await?)
     }
 
     /// The time that each part takes under the rate limit.

@@ -14,9 +14,10 @@ use strowger_core::limits::{IMPORT_COLUMNS, IMPORT_TEXT_BYTES};
 use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
 use strowger_core::state::command::{Command, CrmChange, ImportBatch, Reply};
-use strowger_service::customers::line_profile;
-use strowger_service::quorum::leads;
-use strowger_service::{NodeContext, do_not_call};
+use strowger_service::NodeContext;
+use strowger_service::cluster::quorum::leads;
+use strowger_service::crm::customers::line_profile;
+use strowger_service::outbound::do_not_call;
 use tokio::runtime::Handle;
 
 use super::Job;

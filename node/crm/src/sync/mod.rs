@@ -24,7 +24,7 @@ use strowger_core::time::TimeMs;
 use strowger_platform::alarms::Severity;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
-use strowger_service::quorum::leads;
+use strowger_service::cluster::quorum::leads;
 use tokio::time::MissedTickBehavior;
 
 use self::import::Stop;

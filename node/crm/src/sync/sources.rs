@@ -14,7 +14,7 @@ use strowger_core::site::{CopyFrom, LookUpSpec};
 use strowger_lookup::line::{Line, STRANGE, hear};
 use strowger_platform::http_client::authorities;
 use strowger_service::NodeContext;
-use strowger_service::fields::locale;
+use strowger_service::crm::fields::locale;
 use strowger_site::record_kind::customer_kind;
 use strowger_table::crm::{CustomerColumns, customer_schema};
 use strowger_table::number::canonical;

@@ -3,7 +3,7 @@
 use strowger_core::call::data::Variables;
 use strowger_core::call::{Cause, Desired, LegRole, LegRow};
 use strowger_core::ids::LegId;
-use strowger_service::queue_log::unique_id;
+use strowger_service::statistics::queue_log::unique_id;
 
 use super::message::Message;
 use crate::view::{Call, Leg};

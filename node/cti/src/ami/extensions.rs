@@ -1,7 +1,7 @@
 //! Extension states (hints) and endpoints.
 
 use strowger_core::ids::Extension;
-use strowger_service::access_scope::Thing;
+use strowger_service::security::access_scope::Thing;
 
 use super::Manager;
 use super::channel::INTERNAL;

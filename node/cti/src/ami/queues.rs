@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use strowger_api::{self as api, Action};
+use strowger_api as api;
+use strowger_api::Action;
 use strowger_core::acd::agent::AgentState;
 use strowger_core::ids::QueueName;
 use strowger_core::time::TimeMs;
-use strowger_service::customers::desk;
+use strowger_service::crm::customers::desk;
 use strowger_service::view;
 use strowger_statistics::Of;
 
@@ -224,7 +225,7 @@ impl Manager {
         );
         let state = self.cti.context.state.read();
         let figures = strowger_statistics::live(&state, Of::Queue, now);
-        let mut queues = view::queues(&state, now);
+        let mut queues = view::acd::queues(&state, now);
         queues.retain(|queue| {
             is_selected(request, &queue.name)
                 && scope.has_queue(&QueueName::from(queue.name.as_str()))

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use strowger_core::ids::{CallId, QueueName};
 use strowger_service::NodeContext;
-use strowger_service::access_scope::Thing;
+use strowger_service::security::access_scope::Thing;
 
 use super::agents;
 use super::events::{self, Kind};

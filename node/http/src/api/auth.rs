@@ -15,10 +15,10 @@ use strowger_core::site::Shows;
 use strowger_platform::masking::Mask;
 use strowger_service::NodeContext;
 use strowger_service::error::Refused;
-use strowger_service::principal::{Bearer, Deed, unauthorized, within};
+use strowger_service::security::principal::{Bearer, Deed, unauthorized, within};
 
 use super::listen::{Peer, Proven};
-use super::login;
+use super::security::login;
 
 /// Lets a request through or refuses it.
 pub async fn admit(

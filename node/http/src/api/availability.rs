@@ -8,7 +8,7 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
 use futures_util::{StreamExt, stream};
-use strowger_service::availability::catch_read_error;
+use strowger_service::cluster::availability::catch_read_error;
 use strowger_service::error::Refused;
 use strowger_service::{NodeContext, commit};
 use tokio::sync::mpsc;

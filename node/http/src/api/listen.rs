@@ -10,6 +10,8 @@
 //! has more than its share loses one. Where there is no such connection, the newcomer is closed at
 //! once, so that its client notices and accepting never waits.
 
+mod eviction;
+
 use std::collections::{BTreeMap, HashMap};
 use std::future::pending;
 use std::io;
@@ -40,11 +42,10 @@ use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-pub use self::room::Proven;
-use self::room::{clear_a_place, end_of_many};
+use self::eviction::{clear_a_place, end_of_many};
 use crate::limits;
 
-mod room;
+pub use self::eviction::Proven;
 
 /// The interface cannot listen.
 #[derive(Debug, thiserror::Error)]

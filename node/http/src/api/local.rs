@@ -8,14 +8,15 @@ use strowger_api as api;
 use strowger_service::NodeContext;
 use strowger_service::error::{Body, Refused};
 
-use super::{changes, loans};
+use super::acd::loans;
+use super::commands;
 
 type Pending<T> = Pin<Box<dyn Future<Output = Result<T, Refused>> + Send>>;
 
 /// `POST /v1/commands`.
 pub fn command(context: Arc<NodeContext>, command: api::Command) -> Pending<api::CommandOutcome> {
     Box::pin(async move {
-        changes::command(State(context), Body(command))
+        commands::command(State(context), Body(command))
             .await
             .map(|outcome| outcome.0)
     })

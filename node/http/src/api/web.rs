@@ -13,8 +13,8 @@ use strowger_platform::limits::{CERTIFICATE_ENDS_MS, CERTIFICATE_LOOK};
 use strowger_service::NodeContext;
 use tokio_util::sync::DropGuard;
 
-use super::certificate::installed;
 use super::listen::{ConnectionBudget, Listening};
+use super::security::certificate::installed;
 
 /// The subject of both alarms.
 const SUBJECT: &str = "web";

@@ -2,7 +2,7 @@
 
 use strowger_core::statistics::tally::permille;
 use strowger_document::{Cell, Section, Table};
-use strowger_service::planning::Planner;
+use strowger_service::acd::planning::Planner;
 
 use super::Report;
 use crate::format::{duration, percent, translator};

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::statistics::tally::{Tally, permille};
 use strowger_document::{Cell, Chart, Colour, Mark, Section, Series, Table};
-use strowger_service::view::product_title;
+use strowger_service::view::crm::product_title;
 use strowger_site::limit::amount;
 
 use super::Report;

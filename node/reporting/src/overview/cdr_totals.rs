@@ -10,8 +10,8 @@ use strowger_core::site::PricedUnit;
 use strowger_core::statistics::statement::Terms;
 use strowger_core::statistics::tally::{Fact, Tally};
 use strowger_core::time::TimeMs;
-use strowger_service::billing::terms;
-use strowger_service::cdr_search::{Filter, Order, Search, facets};
+use strowger_service::call::cdr_search::{Filter, Order, Search, facets};
+use strowger_service::clients::billing::terms;
 use strowger_statistics::{By, period_of};
 
 use super::{Report, Span, days};

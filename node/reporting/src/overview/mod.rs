@@ -26,8 +26,8 @@ use strowger_core::site::Site;
 use strowger_core::time::TimeMs;
 use strowger_document::{Cell, Document};
 use strowger_service::NodeContext;
-use strowger_service::access_scope::AccessScope;
-use strowger_service::cdr_search::{Filter, Order, Search};
+use strowger_service::call::cdr_search::{Filter, Order, Search};
+use strowger_service::security::access_scope::AccessScope;
 use strowger_statistics::{By, Of, Wanted, period_of, written};
 use tokio::sync::Semaphore;
 

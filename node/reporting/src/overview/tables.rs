@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use strowger_api::Figures;
 use strowger_core::ids::{AgentId, QueueName};
 use strowger_document::{Cell, Section, Table};
-use strowger_service::view::agent_name;
+use strowger_service::view::acd::agent_name;
 use strowger_statistics::Of;
 
 use super::Report;

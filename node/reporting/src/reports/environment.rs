@@ -15,7 +15,7 @@ use strowger_delivery::report_files::folder;
 use strowger_platform::alarms::Conditions;
 use strowger_platform::masking::Mask;
 use strowger_service::NodeContext;
-use strowger_service::access_scope::AccessScope;
+use strowger_service::security::access_scope::AccessScope;
 
 use super::{Due, Ready, html, kind, make, statement};
 use crate::limits;

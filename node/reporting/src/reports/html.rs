@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use strowger_core::site::ReportBy;
 use strowger_service::NodeContext;
-use strowger_service::access_scope::AccessScope;
+use strowger_service::security::access_scope::AccessScope;
 use strowger_statistics::By;
 
 use super::{Due, Ready, written};

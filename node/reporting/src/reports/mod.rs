@@ -28,8 +28,8 @@ use strowger_platform::alarms::Severity;
 use strowger_platform::config::Mail;
 use strowger_platform::fault::code;
 use strowger_platform::masking::Mask;
-use strowger_service::access_scope::AccessScope;
-use strowger_service::cdr_search::{Filter, Order, Search};
+use strowger_service::call::cdr_search::{Filter, Order, Search};
+use strowger_service::security::access_scope::AccessScope;
 use strowger_service::{NodeContext, view};
 use strowger_statistics::{By, Of, Wanted};
 use tokio::time::{Instant, MissedTickBehavior};
@@ -102,7 +102,7 @@ impl Table {
             let agent = AgentId::from(one.name.as_str());
             row["agent_name"] = site
                 .as_ref()
-                .and_then(|site| view::agent_name(site, &agent))
+                .and_then(|site| view::acd::agent_name(site, &agent))
                 .into();
             sheet.add(&row)?;
         }
@@ -133,7 +133,7 @@ impl Table {
             let found = search.portion(rows, left.min(limits::PAGE_MAX));
             left -= found.len();
             for (key, row) in &found {
-                let record = serde_json::to_string(&view::cdr(key, row));
+                let record = serde_json::to_string(&view::call::cdr(key, row));
                 let record = record.map(|record| self.mask.json(record));
                 let record =
                     record.and_then(|record| serde_json::from_str::<serde_json::Value>(&record));

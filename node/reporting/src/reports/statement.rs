@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strowger_service::NodeContext;
-use strowger_service::billing::Month;
+use strowger_service::clients::billing::Month;
 
 use super::{Due, Ready, written};
 use crate::statements::{self, Form, Reader};

@@ -30,13 +30,13 @@ use strowger_core::statistics::statement::{
 };
 use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
-use strowger_service::billing::{Excerpt, Month};
-use strowger_service::cdr_search::{Filter, Order, Search};
+use strowger_service::call::cdr_search::{Filter, Order, Search};
+use strowger_service::clients::billing::{Excerpt, Month};
 use tokio::sync::Semaphore;
 
+use crate::{limits, reports};
+
 pub use self::shown::Reader;
-use crate::limits;
-use crate::reports;
 
 /// Statements are made from many records, so only a few are made at a time.
 static MAKING: Semaphore = Semaphore::const_new(limits::STATEMENTS_AT_ONCE);

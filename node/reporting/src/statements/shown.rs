@@ -4,13 +4,14 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use jiff::tz::TimeZone;
-use strowger_api::{self as api, StatementChange, StatementCharge, StatementFigure};
+use strowger_api as api;
+use strowger_api::{StatementChange, StatementCharge, StatementFigure};
 use strowger_core::desktop::notes::NONE_GIVEN;
 use strowger_core::ivr::speech::Language;
 use strowger_core::site::PricedUnit;
 use strowger_core::statistics::statement::{Charge, Statement, StatementFigure as Figure};
-use strowger_service::billing::Month;
-use strowger_service::view::call_summary::clock;
+use strowger_service::clients::billing::Month;
+use strowger_service::view::call::summary::clock;
 use strowger_site::limit::amount;
 use strowger_site::screen_pop_url::escape;
 

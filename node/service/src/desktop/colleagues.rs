@@ -8,7 +8,7 @@ use strowger_core::ids::{AgentId, Extension};
 use strowger_core::site::Site;
 use strowger_core::state::State;
 
-use crate::view::agent_name;
+use crate::view::acd::agent_name;
 use crate::view::desktop::party;
 
 /// The consult in which `own` takes part; `None` for the party on hold.

@@ -10,10 +10,10 @@ use strowger_core::site::{NumberSpec, Script, Site, Target};
 use strowger_core::state::State;
 use unicode_normalization::char::is_combining_mark;
 
-use crate::access_scope::{AccessScope, Thing};
+use crate::crm::name_search::fold;
 use crate::limits;
-use crate::name_search::fold;
-use crate::view::agent_name;
+use crate::security::access_scope::{AccessScope, Thing};
+use crate::view::acd::agent_name;
 
 /// The targets whose name or number contains every word of `query`, without the agent's own phone. A login that
 /// belongs to a client gets only that client's targets.

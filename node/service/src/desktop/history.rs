@@ -9,7 +9,7 @@ use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_core::time::TimeMs;
 
-use crate::cdr_search::{Filter, Order, Search};
+use crate::call::cdr_search::{Filter, Order, Search};
 use crate::limits;
 
 /// CDRs decoded at a time.

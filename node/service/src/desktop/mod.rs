@@ -7,4 +7,7 @@ pub mod cities;
 pub mod colleagues;
 pub mod directory;
 pub mod faq;
+pub mod faq_cache;
 pub mod history;
+pub mod notes;
+pub mod softphone;

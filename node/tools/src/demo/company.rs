@@ -421,8 +421,8 @@ mod tests {
 
     use super::*;
     use crate::demo::site::DemoSite;
-    use strowger_service::customers::line_profile;
-    use strowger_service::fields;
+    use strowger_service::crm::customers::line_profile;
+    use strowger_service::crm::fields;
 
     const TODAY: Date = Date::constant(2026, 11, 22);
 

@@ -1,0 +1,220 @@
+//! `strowger agent …`: agents, by id or by name.
+
+use clap::Subcommand;
+use serde_json::Value;
+use strowger_api::Action;
+use strowger_api::named::{Known, Meant, choices};
+
+use crate::cli::Session;
+use crate::cli::listing::{self, AgentList};
+use crate::cli::site::edit::ObjectVerb;
+use crate::error::{Exit, Failure};
+use crate::render::shape;
+use crate::text::clean;
+
+/// Verbs of agents.
+#[derive(Debug, Subcommand)]
+pub enum AgentVerb {
+    /// List entries
+    List(AgentList),
+    /// Show details
+    Show {
+        /// Agent ID or name
+        id: String,
+    },
+    /// Sign an agent in
+    SignIn {
+        /// Agent ID or name
+        id: String,
+        /// Extension to sign in at; defaults to the agent's own
+        #[arg(long, value_name = "N")]
+        extension: Option<String>,
+    },
+    /// Sign an agent out; an active call continues
+    SignOut {
+        /// Agent ID or name
+        id: String,
+    },
+    /// Set an agent to Not ready
+    #[command(visible_alias = "not-ready")]
+    Pause {
+        /// Agent ID or name
+        id: String,
+        /// Reason code shown to supervisors; defaults to the first one configured
+        #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+        reason: Option<String>,
+    },
+    /// Set an agent to Ready, ending Not ready or Wrap-up
+    Ready {
+        /// Agent ID or name
+        id: String,
+    },
+    /// Extend an agent's current wrap-up time
+    Extend {
+        /// Agent ID or name
+        id: String,
+        /// Seconds to add
+        #[arg(long, value_name = "S", default_value_t = 60)]
+        by_s: u64,
+    },
+    /// Send a message to an agent; also acknowledges a help request
+    Message {
+        /// Agent ID or name
+        id: String,
+        /// Message text
+        #[arg(required = true)]
+        text: Vec<String>,
+    },
+    /// Acknowledge an agent's help request
+    #[command(visible_alias = "ack-help")]
+    HelpSeen {
+        /// Agent ID or name
+        id: String,
+    },
+    #[command(flatten)]
+    Edit(ObjectVerb),
+}
+
+/// How much of a name is enough.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fits {
+    /// The beginning, if only one agent fits: nothing is changed.
+    Beginning,
+    /// The whole name.
+    Name,
+}
+
+/// Runs a verb of agents.
+pub fn run(session: &Session, verb: AgentVerb) -> Result<Exit, Failure> {
+    let act = |id: String, action: &dyn Fn(String) -> Action| {
+        let run = |agent: &str| session.act(action(agent.to_owned()));
+        by_name(session, &id, Fits::Name, run)
+    };
+    match verb {
+        AgentVerb::List(asked) => listing::agents(session, &asked),
+        AgentVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "agent", verb),
+        AgentVerb::Show { id } => by_name(session, &id, Fits::Beginning, |agent| {
+            session.show("/v1/agents", agent, &shape::AGENT)
+        }),
+        AgentVerb::SignIn { id, extension } => act(id, &|agent| Action::AgentSignIn {
+            agent,
+            extension: extension.clone(),
+        }),
+        AgentVerb::SignOut { id } => act(id, &|agent| Action::AgentSignOut { agent }),
+        AgentVerb::Pause { id, reason } => act(id, &|agent| Action::AgentPause {
+            agent,
+            reason: reason.clone().unwrap_or_default(),
+        }),
+        AgentVerb::Ready { id } => act(id, &|agent| Action::AgentReady { agent }),
+        AgentVerb::Extend { id, by_s } => {
+            act(id, &|agent| Action::AgentExtendWrapUp { agent, by_s })
+        }
+        AgentVerb::Message { id, text } => act(id, &|agent| Action::Message {
+            agent,
+            text: text.join(" "),
+        }),
+        AgentVerb::HelpSeen { id } => act(id, &|agent| Action::HelpSeen { agent }),
+    }
+}
+
+/// Runs a command for the agent with this id. If the exchange knows none, the word is taken for a name.
+pub(crate) fn by_name(
+    session: &Session,
+    wanted: &str,
+    fits: Fits,
+    run: impl Fn(&str) -> Result<Exit, Failure>,
+) -> Result<Exit, Failure> {
+    match run(wanted) {
+        // Somebody who does not see all agents is refused instead.
+        Err(failure) if matches!(failure.exit(), Exit::NotFound | Exit::Refused) => {
+            let agents: Vec<Value> = session.client.get("/v1/agents").unwrap_or_default();
+            match named(&agents, wanted, fits)? {
+                Some(id) => run(&id),
+                None => Err(with_fitting(failure, &agents, wanted)),
+            }
+        }
+        other => other,
+    }
+}
+
+fn known(agents: &[Value]) -> impl Iterator<Item = Known<'_>> {
+    agents.iter().map(|agent| Known {
+        id: agent["id"].as_str().unwrap_or_default(),
+        name: agent["name"].as_str().filter(|name| !name.is_empty()),
+    })
+}
+
+/// Adds the agents whom a part of a name fits to the answer that there is no such agent.
+fn with_fitting(mut failure: Failure, agents: &[Value], wanted: &str) -> Failure {
+    let fitting = match Meant::by(wanted, known(agents)) {
+        Meant::One(id) if id != wanted => known(agents).filter(|one| one.id == id).collect(),
+        Meant::Several(fitting) => fitting,
+        Meant::One(_) | Meant::Nothing => return failure,
+    };
+    if let Failure::Answered {
+        exit: Exit::NotFound,
+        problem,
+        ..
+    } = &mut failure
+    {
+        problem.next = Some(format!(
+            "use the full name or the ID: {}",
+            clean(&choices(&fitting))
+        ));
+    }
+    failure
+}
+
+/// The id of the only agent whom a word means; `None` if it is an id, or means nobody.
+///
+/// # Errors
+/// Several agents fit.
+fn named(agents: &[Value], wanted: &str, fits: Fits) -> Result<Option<String>, Failure> {
+    let known = known(agents);
+    let found = match fits {
+        Fits::Beginning => Meant::by(wanted, known),
+        Fits::Name => Meant::by_whole(wanted, known),
+    };
+    match found {
+        Meant::One(id) => Ok(Some(id.to_owned()).filter(|id| id != wanted)),
+        Meant::Nothing => Ok(None),
+        Meant::Several(fitting) => Err(Failure::Usage {
+            what: format!("{} agents match \"{}\"", fitting.len(), clean(wanted)),
+            next: format!("specify an ID: {}", clean(&choices(&fitting))),
+        }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_agent_is_named_by_id_or_by_a_name_of_its_own() {
+        let agents = [
+            json!({"id": "a1", "name": "刘洋", "extension": "1001"}),
+            json!({"id": "a2", "name": "Anna", "extension": "1002"}),
+            json!({"id": "a3", "name": "anna", "extension": "1003"}),
+            json!({"id": "Eva", "name": "a9", "extension": "1004"}),
+            json!({"id": "a5", "name": "Eva", "extension": null}),
+        ];
+        for (wanted, id) in [
+            ("刘洋", Some("a1")),
+            ("a1", None),
+            ("Eva", None),
+            ("Bob", None),
+            ("刘", None),
+        ] {
+            let found = named(&agents, wanted, Fits::Name).expect("no doubt");
+            assert_eq!(found.as_deref(), id, "{wanted}");
+        }
+        let found = named(&agents, "刘", Fits::Beginning).expect("no doubt");
+        assert_eq!(found.as_deref(), Some("a1"));
+        let Err(Failure::Usage { next, .. }) = named(&agents, "Anna", Fits::Name) else {
+            panic!("two have this name");
+        };
+        assert!(next.ends_with("Anna (a2), anna (a3)"), "{next}");
+    }
+}

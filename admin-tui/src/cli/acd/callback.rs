@@ -1,0 +1,44 @@
+//! `strowger callback …`: pending callbacks and abandoned callers.
+
+use clap::Subcommand;
+use strowger_api::Action;
+
+use crate::cli::Session;
+use crate::cli::listing::{self, AnyList};
+use crate::error::{Exit, Failure};
+use crate::render::shape;
+
+/// Verbs of callbacks.
+#[derive(Debug, Subcommand)]
+pub enum CallbackVerb {
+    /// List entries
+    List(AnyList),
+    /// Cancel a callback, even while it is being dialled
+    Cancel {
+        /// Callback ID
+        id: String,
+    },
+    /// List callers who abandoned in a queue and have not been reached since
+    #[command(visible_alias = "abandoned")]
+    Unreached(AnyList),
+    /// Queue a callback for an abandoned call
+    #[command(visible_alias = "add")]
+    Take {
+        /// Call ID, as shown by `callback abandoned`
+        caller: String,
+    },
+}
+
+/// Runs a verb of callbacks.
+pub fn callback(session: &Session, verb: CallbackVerb) -> Result<Exit, Failure> {
+    match verb {
+        CallbackVerb::List(asked) => {
+            listing::any(session, ("/v1/callbacks", &shape::CALLBACK), &asked)
+        }
+        CallbackVerb::Cancel { id } => session.act(Action::CallbackCancel { callback: id }),
+        CallbackVerb::Unreached(asked) => {
+            listing::any(session, ("/v1/unreached", &shape::UNREACHED), &asked)
+        }
+        CallbackVerb::Take { caller } => session.act(Action::CallbackTake { caller }),
+    }
+}

@@ -1,0 +1,7 @@
+//! ACD: agents, queues, callbacks and workforce planning.
+
+pub mod agent;
+pub mod callback;
+pub mod outage;
+pub mod planning;
+pub mod queue;

@@ -1,0 +1,125 @@
+//! `strowger outage …`: outage mode.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use clap::Subcommand;
+use strowger_api::{NewOutage, OUTAGE_FILE_BYTES_MAX, Outage, OutageFile};
+
+use crate::cli::Session;
+use crate::cli::listing::{self, AnyList};
+use crate::client::{Verb, segment};
+use crate::error::{Exit, Failure};
+use crate::render::shape;
+
+const PATH: &str = "/v1/outages";
+
+/// Verbs of outage mode.
+#[derive(Debug, Subcommand)]
+pub enum OutageVerb {
+    /// Start outage mode, or update the outage with the same filters
+    Start(StartArgs),
+    /// List active outages with their calls and callbacks
+    List(AnyList),
+    /// End outage mode; requested callbacks remain
+    #[command(visible_alias = "stop")]
+    End {
+        /// Outage ID; optional if only one is active
+        id: Option<String>,
+    },
+}
+
+/// The notice, and the calls that hear it.
+#[derive(Debug, clap::Args)]
+pub struct StartArgs {
+    /// Notice to speak with TTS
+    #[arg(required_unless_present = "file")]
+    text: Option<String>,
+    /// Audio file to play instead of a text
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["text", "voice"])]
+    file: Option<PathBuf>,
+    /// TTS voice, such as en-gb; defaults to the site's voice
+    #[arg(long, value_name = "VOICE")]
+    voice: Option<String>,
+    /// Only calls to these queues
+    #[arg(long = "queue", value_name = "QUEUE", value_delimiter = ',')]
+    queues: Vec<String>,
+    /// Only calls to these DIDs
+    #[arg(long = "number", value_name = "NUMBER", value_delimiter = ',')]
+    numbers: Vec<String>,
+    /// Only these callers: numbers, prefixes such as '030*', or anonymous
+    #[arg(long = "from", value_name = "CALLER", value_delimiter = ',')]
+    callers: Vec<String>,
+    /// Duration, such as 30m or 1d (default 4h)
+    #[arg(long = "for", value_name = "TIME", value_parser = crate::text::duration_s)]
+    for_s: Option<u64>,
+    /// Do not offer a callback
+    #[arg(long)]
+    no_callback: bool,
+}
+
+/// Runs a verb of outage mode.
+pub fn run(session: &Session, verb: OutageVerb) -> Result<Exit, Failure> {
+    let outage = match verb {
+        OutageVerb::List(asked) => return listing::any(session, (PATH, &shape::OUTAGE), &asked),
+        OutageVerb::Start(args) => {
+            let new = NewOutage {
+                text: args.text,
+                voice: args.voice,
+                file: args.file.as_deref().map(read).transpose()?,
+                queues: args.queues,
+                numbers: args.numbers,
+                callers: args.callers,
+                callback: Some(!args.no_callback),
+                for_s: args.for_s,
+            };
+            session.client.post(PATH, &new)?
+        }
+        OutageVerb::End { id } => {
+            let id = id.map_or_else(|| only_outage(session), Ok)?;
+            session.client.send(
+                Verb::Delete,
+                &format!("{PATH}/{}", segment(&id)),
+                None::<&()>,
+            )?
+        }
+    };
+    session.one(&shape::OUTAGE, &outage)
+}
+
+fn only_outage(session: &Session) -> Result<String, Failure> {
+    match session.client.get::<Vec<Outage>>(PATH)?.as_slice() {
+        [only] => Ok(only.id.clone()),
+        [] => Err(Failure::Usage {
+            what: "no outage is active".to_owned(),
+            next: "it may have expired; see `strowger outage list`".to_owned(),
+        }),
+        all => Err(Failure::Usage {
+            what: format!("{} outages are active", all.len()),
+            next: "give an ID from `strowger outage list`".to_owned(),
+        }),
+    }
+}
+
+/// Reads one byte beyond the limit, so that the node rejects an oversized file.
+fn read(path: &Path) -> Result<OutageFile, Failure> {
+    let limit = u64::try_from(OUTAGE_FILE_BYTES_MAX + 1).unwrap_or(u64::MAX);
+    let mut bytes = Vec::new();
+    File::open(path)
+        .and_then(|file| file.take(limit).read_to_end(&mut bytes))
+        .map_err(|error| Failure::Usage {
+            what: format!("cannot read {}: {error}", path.display()),
+            next: "give --file the path of an audio file".to_owned(),
+        })?;
+    Ok(OutageFile {
+        name: path
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned(),
+        base64: STANDARD.encode(bytes),
+    })
+}

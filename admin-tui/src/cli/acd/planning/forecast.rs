@@ -1,0 +1,186 @@
+//! `strowger forecast`: expected calls, from the cluster's statistics or offline from a file.
+
+use std::path::{Path, PathBuf};
+
+use jiff::civil::Date;
+use jiff::tz::TimeZone;
+use strowger_api::Forecast;
+use strowger_planning::forecast::{self, Holidays, Request};
+use strowger_planning::limits::HORIZON_DAYS_MAX;
+use strowger_planning::local_time;
+use strowger_planning::series::{self, Series};
+use strowger_table::Locale;
+
+use super::{charts, print_list, print_notes, usage};
+use crate::cli::Session;
+use crate::cli::crm::customer::with_query;
+use crate::cli::table::{self, NotationArgs, TableArgs};
+use crate::error::{Exit, Failure};
+use crate::render::{Output, shape};
+
+/// Selects a forecast.
+#[derive(Debug, clap::Args)]
+pub struct ForecastArgs {
+    /// Work offline from a table with the columns start and calls, instead of the cluster's statistics
+    #[arg(long, value_name = "FILE")]
+    history: Option<PathBuf>,
+    /// Days to forecast; 7 by default, 28 in a backtest
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=i64::from(HORIZON_DAYS_MAX)))]
+    days: Option<u16>,
+    /// First day; by default today, or the day after the file ends
+    #[arg(long, value_name = "DATE")]
+    from: Option<String>,
+    /// Only this queue; by default the sum of all
+    #[arg(long, value_name = "NAME", conflicts_with = "history")]
+    queue: Option<String>,
+    /// Interval length; 30m by default. A file keeps its own
+    #[arg(long, conflicts_with = "history", value_parser = ["15m", "30m", "60m", "1h", "1d"])]
+    interval: Option<String>,
+    /// Past and future holidays: dates, or a table with a date column. Repeatable
+    #[arg(long, alias = "holiday", value_name = "DATE,…|FILE")]
+    holidays: Vec<String>,
+    /// Also write an HTML page with charts
+    #[arg(long, value_name = "FILE")]
+    chart: Option<PathBuf>,
+    /// Print the error on past weeks, compared with the four-week mean
+    #[arg(long)]
+    backtest: bool,
+    /// Time zone of the callers, such as Europe/Berlin; the file's UTC times are converted to it
+    #[arg(long, value_name = "ZONE", requires = "history", value_parser = TimeZone::get)]
+    timezone: Option<TimeZone>,
+    #[command(flatten)]
+    format: FormatArgs,
+}
+
+/// How a file of calls per interval is read.
+#[derive(Debug, clap::Args)]
+pub struct FormatArgs {
+    /// Read a column, given by heading or number, as start, date or calls. Repeatable
+    #[arg(long, value_name = "COLUMN=FIELD", value_parser = table::mapping)]
+    map: Vec<(String, String)>,
+    /// Sheet of the workbook; by default the visible one with matching columns
+    #[arg(long, value_name = "NAME")]
+    sheet: Option<String>,
+    /// Text encoding, such as gb18030; auto-detected by default
+    #[arg(long, value_name = "NAME")]
+    encoding: Option<String>,
+    #[command(flatten)]
+    notation: NotationArgs,
+}
+
+impl FormatArgs {
+    /// Reads a history or forecast file.
+    pub fn read(&self, file: &Path, zone: Option<&TimeZone>) -> Result<Series, Failure> {
+        let args = TableArgs {
+            file: file.to_owned(),
+            dry_run: false,
+            map: self.map.clone(),
+            sheet: self.sheet.clone(),
+            encoding: self.encoding.clone(),
+        };
+        let table = args.open(
+            &series::schema(),
+            &args.options_in(Locale::default(), &self.notation),
+        )?;
+        let series = Series::read(&table, zone).map_err(|error| args.failure(error))?;
+        if table.ignored().is_empty() {
+            print_notes(&table.notes);
+        } else {
+            table::report(&table);
+        }
+        Ok(series)
+    }
+}
+
+/// Prints a forecast or its backtest.
+pub(in crate::cli) fn run(
+    output: Output,
+    args: &ForecastArgs,
+    session: impl Fn() -> Result<Session, Failure>,
+) -> Result<Exit, Failure> {
+    let holidays = holidays(args, &session)?;
+    let (forecast, subject): (Forecast, String) = if let Some(file) = &args.history {
+        let from = args.from.as_deref().map(date).transpose()?;
+        let request = Request {
+            from,
+            days: args.days,
+            backtest: args.backtest,
+            zone: args.timezone.clone(),
+        };
+        let series = args.format.read(file, args.timezone.as_ref())?;
+        let forecast = forecast::forecast(&series, &holidays, &request)
+            .map_err(|error| table::failure("SW0890", file, error))?;
+        (
+            forecast,
+            file.file_name().unwrap_or_default().display().to_string(),
+        )
+    } else {
+        let dates: Vec<String> = holidays.keys().map(Date::to_string).collect();
+        let seconds = args
+            .interval
+            .as_deref()
+            .and_then(|text| crate::text::duration_s(text).ok());
+        let query = [
+            ("queue", args.queue.clone()),
+            ("from", args.from.clone()),
+            ("days", args.days.map(|days| days.to_string())),
+            (
+                "interval_min",
+                seconds.map(|seconds| (seconds / 60).to_string()),
+            ),
+            ("holidays", (!dates.is_empty()).then(|| dates.join(","))),
+            ("backtest", Some(args.backtest.to_string())),
+        ];
+        (
+            session()?.client.get(&with_query("/v1/forecast", &query))?,
+            args.queue.as_deref().unwrap_or("All queues").to_owned(),
+        )
+    };
+    if let Some(file) = &args.chart {
+        charts::forecast(file, &subject, &forecast)?;
+    }
+    print_notes(&forecast.notes);
+    if args.backtest {
+        print_list(output, &shape::BACKTEST, &forecast.backtest)
+    } else {
+        print_list(output, &shape::CALL_VOLUME, &forecast.intervals)
+    }
+}
+
+fn date(text: &str) -> Result<Date, Failure> {
+    let time = local_time::parse(text.trim(), None)
+        .map_err(|error| usage(error.what, "write it like 2026-03-02"))?;
+    Ok(time.date())
+}
+
+fn holidays(
+    args: &ForecastArgs,
+    session: impl Fn() -> Result<Session, Failure>,
+) -> Result<Holidays, Failure> {
+    let mut holidays = Holidays::new();
+    for value in &args.holidays {
+        if !value.contains(char::is_alphabetic) {
+            for text in value.split(',') {
+                holidays.insert(date(text)?, None);
+            }
+            continue;
+        }
+        let file = TableArgs {
+            file: value.into(),
+            ..TableArgs::default()
+        };
+        let schema = forecast::holiday_schema();
+        let mut options = match args.history {
+            Some(_) => file.options_in(Locale::default(), &args.format.notation),
+            None => file.options(&session()?, &args.format.notation)?,
+        };
+        let mut table = file.open(&schema, &options)?;
+        if !table.has("date") {
+            options.map.push(("1".to_owned(), "date".to_owned()));
+            table = file.open(&schema, &options)?;
+        }
+        print_notes(&table.notes);
+        holidays.extend(forecast::read_holidays(&table).map_err(|error| file.failure(error))?);
+    }
+    Ok(holidays)
+}

@@ -1,0 +1,69 @@
+//! Workforce planning: `strowger forecast`, `staffing` and `shift`.
+
+mod charts;
+pub mod forecast;
+pub mod shift;
+pub mod staffing;
+
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, Shape};
+use crate::text::clean;
+
+/// Parses a share below 100 %: `30%`, `30` or `0.3`.
+fn share(text: &str) -> Result<f64, String> {
+    let number = text.trim_end_matches('%').trim().parse::<f64>().ok();
+    let share = number.map(|number| {
+        if text.ends_with('%') || number >= 1.0 {
+            number / 100.0
+        } else {
+            number
+        }
+    });
+    share
+        .filter(|share| (0.0..1.0).contains(share))
+        .ok_or_else(|| "use a percentage below 100, such as 30%".to_owned())
+}
+
+fn usage(what: impl Into<String>, next: impl Into<String>) -> Failure {
+    Failure::Usage {
+        what: what.into(),
+        next: next.into(),
+    }
+}
+
+fn print_notes(notes: &[String]) {
+    for note in notes {
+        eprintln!("{}", clean(note));
+    }
+}
+
+fn print_list(output: Output, shape: &Shape, items: &[impl Serialize]) -> Result<Exit, Failure> {
+    let items: Vec<Value> = items
+        .iter()
+        .map(|item| readable(output, json!(item)))
+        .collect();
+    crate::cli::print(&render::list(output, shape, &items))
+}
+
+/// In tables, shows shares as percentages.
+fn readable(output: Output, mut item: Value) -> Value {
+    let shares = [
+        "service_level",
+        "wait_probability",
+        "abandoned",
+        "occupancy",
+        "shrinkage",
+        "blocking",
+        "wape",
+        "baseline_wape",
+    ];
+    for field in shares.into_iter().filter(|_| output == Output::Table) {
+        if let Some(share) = item[field].as_f64() {
+            item[field] = json!(format!("{:.2}%", 100.0 * share));
+        }
+    }
+    item
+}

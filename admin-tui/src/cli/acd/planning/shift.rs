@@ -1,0 +1,164 @@
+//! `strowger shift …`: the schedule, its coverage of the forecast, and adherence to it.
+
+use std::path::PathBuf;
+
+use jiff::tz::TimeZone;
+use serde_json::Value;
+use strowger_api::{Coverage, NewShift, ShiftImport};
+use strowger_planning::shifts;
+
+use super::{charts, print_list, print_notes, share};
+use crate::cli::Session;
+use crate::cli::crm::customer::with_query;
+use crate::cli::table::{self, NotationArgs, TableArgs};
+use crate::client::Verb;
+use crate::error::{Exit, Failure};
+use crate::render::{Output, shape};
+
+const PATH: &str = "/v1/shifts";
+
+/// Shift subcommands.
+#[derive(Debug, clap::Subcommand)]
+pub enum ShiftVerb {
+    /// Import a table with agent, date, start, end and optionally activity; it replaces those agents' days
+    Import {
+        #[command(flatten)]
+        table: TableArgs,
+        #[command(flatten)]
+        notation: NotationArgs,
+    },
+    /// List shifts
+    List(Selection),
+    /// Remove the shifts that start in --period
+    Remove(Selection),
+    /// Compare scheduled agents with the forecast need, by half hour
+    Coverage {
+        /// Up to 31 days, such as tomorrow, next-week or 2026-03-02..2026-03-08
+        #[arg(long, default_value = "today")]
+        period: String,
+        /// Only this queue and those that share its agents
+        #[arg(long, value_name = "NAME")]
+        queue: Option<String>,
+        /// Scheduled time lost to absence and unscheduled breaks, such as 15%
+        #[arg(long, value_name = "PERCENT", value_parser = share)]
+        shrinkage: Option<f64>,
+        /// Also write an HTML page with charts
+        #[arg(long, value_name = "FILE")]
+        chart: Option<PathBuf>,
+    },
+    /// Show each agent's schedule adherence and live status
+    Adherence(Selection),
+}
+
+/// Selects days and agents.
+#[derive(Debug, clap::Args)]
+pub struct Selection {
+    /// Such as yesterday, tomorrow, next-week or 2026-03-02..2026-03-08; lists default to today
+    #[arg(long)]
+    period: Option<String>,
+    /// Only this queue's members
+    #[arg(long, value_name = "NAME")]
+    queue: Option<String>,
+    /// Only this agent
+    #[arg(long, value_name = "ID")]
+    agent: Option<String>,
+}
+
+impl Selection {
+    fn at(self, path: &str) -> String {
+        with_query(
+            path,
+            &[
+                ("period", self.period),
+                ("queue", self.queue),
+                ("agent", self.agent),
+            ],
+        )
+    }
+}
+
+/// Runs a shift subcommand.
+pub(in crate::cli) fn run(session: &Session, verb: ShiftVerb) -> Result<Exit, Failure> {
+    match verb {
+        ShiftVerb::Import { table, notation } => import(session, &table, &notation),
+        ShiftVerb::List(selection) => session.list(&selection.at(PATH), &shape::SHIFT),
+        ShiftVerb::Adherence(selection) => {
+            session.list(&selection.at("/v1/shifts/adherence"), &shape::ADHERENCE)
+        }
+        ShiftVerb::Remove(selection) => {
+            let removed = session
+                .client
+                .send(Verb::Delete, &selection.at(PATH), None::<&()>)?;
+            session.one(&shape::SHIFTS_REMOVED, &removed)
+        }
+        ShiftVerb::Coverage {
+            period,
+            queue,
+            shrinkage,
+            chart,
+        } => {
+            let query = [
+                ("period", Some(period.clone())),
+                ("queue", queue),
+                ("shrinkage", shrinkage.map(|share| share.to_string())),
+            ];
+            let mut coverage: Coverage = session
+                .client
+                .get(&with_query("/v1/shifts/coverage", &query))?;
+            if let Some(file) = chart {
+                charts::coverage(&file, &period, &coverage)?;
+            }
+            print_notes(&coverage.notes);
+            if session.output == Output::Table {
+                coverage
+                    .intervals
+                    .retain(|one| one.needed > Some(0) || one.scheduled > 0.0);
+            }
+            print_list(session.output, &shape::COVERAGE, &coverage.intervals)
+        }
+    }
+}
+
+fn import(session: &Session, args: &TableArgs, notation: &NotationArgs) -> Result<Exit, Failure> {
+    let options = args.options(session, notation)?;
+    let table = args.open(&shifts::schema(), &options)?;
+    let zone = TimeZone::get(&options.locale.timezone).unwrap_or(TimeZone::UTC);
+    let shifts = shifts::read(&table, Some(&zone)).map_err(|error| args.failure(error))?;
+    table::report(&table);
+    let shifts = shifts.into_iter().map(|shift| NewShift {
+        agent: shift.agent,
+        start: shift.start.to_string(),
+        end: shift.end.to_string(),
+        activity: shift.activity,
+        line: Some(shift.line),
+    });
+    let summary: Value = table::send(
+        session,
+        PATH,
+        &ShiftImport {
+            shifts: shifts.collect(),
+            dry_run: args.dry_run,
+        },
+    )
+    .map_err(|failure| in_file(args, failure))?;
+    table::print_result(session, &table, &shape::SHIFTS_IMPORTED, summary)
+}
+
+/// Reports a line that the node has rejected like any other error in the file.
+fn in_file(args: &TableArgs, mut failure: Failure) -> Failure {
+    if let Failure::Answered {
+        exit,
+        status: Some(422),
+        problem,
+    } = &mut failure
+    {
+        let line = problem
+            .place
+            .take()
+            .unwrap_or_default()
+            .replace("line ", ":");
+        problem.place = Some(format!("{}{line}", args.file.display()));
+        *exit = Exit::InvalidFile;
+    }
+    failure
+}

@@ -1,0 +1,597 @@
+//! `strowger cdr …`: lists call records, newest first, shows one in full, and writes them into
+//! files for Excel.
+//!
+//! The exchange selects the records and returns them page by page. Each page may come from another
+//! node, so that a long export survives the death of one.
+
+use std::io::IsTerminal;
+use std::path::PathBuf;
+
+use clap::Subcommand;
+use jiff::tz::TimeZone;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::cli::Session;
+use crate::cli::listing::{Order, shown};
+use crate::client::{Client, segment};
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, Shape, shape};
+use crate::sheet::{Layout, Separator, Sheet};
+use crate::{limits, text};
+
+/// Verbs of call detail records.
+#[derive(Debug, Subcommand)]
+pub enum CdrVerb {
+    /// List CDRs, newest first
+    List(ListArgs),
+    /// Show all fields of a CDR and its segments in chronological order
+    Show {
+        /// Call ID (the CALL column) or CDR ID
+        id: String,
+    },
+    /// Export CDRs to .xlsx or .csv, oldest first
+    Export(ExportArgs),
+}
+
+/// Conditions that the records must meet.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Selection {
+    /// Only the latest N calls, newest first
+    #[arg(long, value_name = "N")]
+    pub last: Option<usize>,
+    /// Earliest call start: 2026-11-22 or "2026-11-22 09:00" in the site's time zone, RFC 3339, or 10m for ten
+    /// minutes ago
+    #[arg(long, value_name = "TIME")]
+    pub from: Option<String>,
+    /// Latest call start (exclusive)
+    #[arg(long, value_name = "TIME")]
+    pub to: Option<String>,
+    /// Filter by full calling or called number, in national or international format
+    #[arg(long, value_name = "N")]
+    pub number: Option<String>,
+    /// Free text: part of a number, or a customer, agent, queue or outcome
+    #[arg(long, value_name = "TEXT")]
+    pub search: Option<String>,
+    /// Filter by queue name or prefix
+    #[arg(long, value_name = "NAME")]
+    pub queue: Option<String>,
+    /// Calls answered by or offered to this agent (ID, name or prefix)
+    #[arg(long, value_name = "AGENT")]
+    pub agent: Option<String>,
+    /// Calls answered by or offered to this team's current members
+    #[arg(long, value_name = "NAME")]
+    pub team: Option<String>,
+    /// Filter by customer ID, number or name
+    #[arg(long, value_name = "CUSTOMER")]
+    pub customer: Option<String>,
+    /// Only abandoned calls
+    #[arg(long)]
+    pub gave_up: bool,
+    /// Filter by inbound or outbound trunk, to reconcile a carrier's bill
+    #[arg(long, value_name = "NAME")]
+    pub trunk: Option<String>,
+    /// Filter by client
+    #[arg(long, value_name = "NAME")]
+    pub client: Option<String>,
+    /// Calls counted in a statistic, such as `answered_late`; queue, agent and time filters then apply to the
+    /// statistic
+    #[arg(long, value_name = "STATISTIC")]
+    pub counted: Option<String>,
+    /// Filter by outcome (disposition code), including sub-outcomes
+    #[arg(long, value_name = "NAME")]
+    pub outcome: Option<String>,
+    /// Only calls that counted against this target
+    #[arg(long, value_name = "NAME")]
+    pub target: Option<String>,
+    /// Only calls of this canary's candidate that counted against a target
+    #[arg(long, value_name = "NAME")]
+    pub canary: Option<String>,
+    /// Calls on the monthly statement of --client, by the month they ended, such as 2026-11
+    #[arg(long, value_name = "MONTH", requires = "client")]
+    pub month: Option<String>,
+    /// With --month, only calls counted in this statement item, such as contacts
+    #[arg(long, value_name = "STATISTIC", requires = "month")]
+    pub statement: Option<String>,
+    /// Mask all but the last four digits of external numbers
+    #[arg(long)]
+    pub hide_numbers: bool,
+}
+
+/// Selects records for a list.
+#[derive(Debug, clap::Args)]
+pub struct ListArgs {
+    /// The conditions.
+    #[command(flatten)]
+    pub selection: Selection,
+    /// Maximum rows (default 100)
+    #[arg(long, value_name = "N", conflicts_with = "last")]
+    pub limit: Option<usize>,
+    /// Page back to CDRs older than this cursor
+    #[arg(long, value_name = "CURSOR")]
+    pub before: Option<String>,
+    /// Page forward from this cursor, oldest first; "" starts at the oldest CDR
+    #[arg(long, value_name = "CURSOR", conflicts_with_all = ["last", "before"])]
+    pub after: Option<String>,
+    /// Order and time.
+    #[command(flatten)]
+    pub order: Order,
+}
+
+/// Selects records for a file.
+#[derive(Debug, clap::Args)]
+pub struct ExportArgs {
+    /// Output file (.xlsx or .csv); overwritten if it exists
+    pub file: PathBuf,
+    /// The conditions.
+    #[command(flatten)]
+    pub selection: Selection,
+    /// CSV delimiter; defaults to Excel's regional one, based on the site's time zone
+    #[arg(long, value_enum)]
+    pub separator: Option<Separator>,
+}
+
+/// Runs a verb of call records.
+pub fn run(session: &Session, verb: &CdrVerb) -> Result<Exit, Failure> {
+    match verb {
+        CdrVerb::List(asked) => list(session, asked),
+        CdrVerb::Show { id } => show(session, id),
+        CdrVerb::Export(asked) => export(session, asked),
+    }
+}
+
+/// A page as the exchange returns it.
+#[derive(Debug, Deserialize)]
+struct Page {
+    records: Vec<Value>,
+    next: Option<String>,
+    timezone: String,
+}
+
+/// Reads the selected records page by page.
+struct Pages<'c> {
+    client: &'c Client,
+    conditions: String,
+    newest_first: bool,
+    /// The cursor to go on from; `None` at the end.
+    next: Option<String>,
+    /// The site's time zone, once a page has come.
+    zone: TimeZone,
+}
+
+impl<'c> Pages<'c> {
+    fn new(client: &'c Client, selection: &Selection, newest_first: bool, from: &str) -> Self {
+        let now = jiff::Timestamp::now();
+        let time = |time: &Option<String>| time.as_deref().map(|time| moment(time, now));
+        let mut conditions = String::new();
+        for (key, value) in [
+            ("from", time(&selection.from)),
+            ("to", time(&selection.to)),
+            ("number", selection.number.clone()),
+            ("search", selection.search.clone()),
+            ("queue", selection.queue.clone()),
+            ("agent", selection.agent.clone()),
+            ("team", selection.team.clone()),
+            ("customer", selection.customer.clone()),
+            ("gave_up", selection.gave_up.then(|| "true".to_owned())),
+            ("trunk", selection.trunk.clone()),
+            ("client", selection.client.clone()),
+            ("counted", selection.counted.clone()),
+            ("outcome", selection.outcome.clone()),
+            ("target", selection.target.clone()),
+            ("canary", selection.canary.clone()),
+            ("month", selection.month.clone()),
+            ("statement", selection.statement.clone()),
+            (
+                "numbers",
+                selection.hide_numbers.then(|| "last4".to_owned()),
+            ),
+        ] {
+            if let Some(value) = value {
+                conditions.push_str(&format!("&{key}={}", segment(&value)));
+            }
+        }
+        Self {
+            client,
+            conditions,
+            newest_first,
+            next: Some(from.to_owned()),
+            zone: TimeZone::UTC,
+        }
+    }
+
+    /// At most `most` further records; `None` at the end. An empty page may be followed by others.
+    fn next(&mut self, most: usize) -> Result<Option<Vec<Value>>, Failure> {
+        let Some(at) = &self.next else {
+            return Ok(None);
+        };
+        let (count, cursor) = if self.newest_first {
+            ("last", "before")
+        } else {
+            ("limit", "after")
+        };
+        let most = most.min(limits::RECORDS_PAGE);
+        let mut path = format!("/v1/cdrs/page?{count}={most}{}", self.conditions);
+        if !at.is_empty() {
+            path.push_str(&format!("&{cursor}={}", segment(at)));
+        }
+        let page: Page = self.client.get(&path)?;
+        self.next = page.next;
+        self.zone = TimeZone::get(&page.timezone).unwrap_or(TimeZone::UTC);
+        Ok(Some(page.records))
+    }
+}
+
+/// Lists the selected records.
+pub fn list(session: &Session, asked: &ListArgs) -> Result<Exit, Failure> {
+    asked.order.check(&shape::CDR)?;
+    let mut more = None;
+    let exit = shown(&asked.order, || {
+        let (text, next) = text_of(session, asked)?;
+        more = next;
+        Ok(text)
+    })?;
+    if let Some(next) = &more {
+        let is_cut = asked.selection.last.or(asked.limit).is_none();
+        tell_of_more(session.output, asked.after.is_none(), is_cut, next);
+    }
+    Ok(exit)
+}
+
+/// The list as text, and the cursor with which it goes on.
+fn text_of(session: &Session, asked: &ListArgs) -> Result<(String, Option<String>), Failure> {
+    let number = asked.selection.last.or(asked.limit);
+    let wanted = number.unwrap_or(limits::RECORDS_USUAL);
+    let from = asked.after.as_ref().or(asked.before.as_ref());
+    let from = from.map_or("", String::as_str);
+    let newest_first = asked.after.is_none();
+    let mut pages = Pages::new(&session.client, &asked.selection, newest_first, from);
+    let mut records: Vec<Value> = Vec::new();
+    while records.len() < wanted {
+        match pages.next(wanted - records.len())? {
+            Some(found) => records.extend(found),
+            None => break,
+        }
+    }
+    if session.output == Output::Table {
+        mark_encrypted(&mut records);
+    }
+    asked.order.apply(&shape::CDR, &mut records);
+    if session.output == Output::Table {
+        let zone = &pages.zone;
+        for record in &mut records {
+            render::localise(record, zone);
+            explain(record);
+            leave_out_failed(record);
+        }
+    }
+    let text = render::list(session.output, &shape::CDR, &records);
+    Ok((text, pages.next))
+}
+
+fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
+    let record: Value = session.client.get(&format!("/v1/cdrs/{}", segment(id)))?;
+    if session.output != Output::Table {
+        return session.one(&shape::CDR, &record);
+    }
+    session.print(&in_full(record, &session.zone()))
+}
+
+/// The parts of a record that have a table of their own, in the order in which people read them.
+static PARTS: [(&str, &Shape); 7] = [
+    ("segments", &shape::SEGMENT),
+    ("transfers", &shape::TRANSFER),
+    ("not_forwarded", &shape::NOT_FORWARDED),
+    ("exits", &shape::EXIT),
+    ("legs", &shape::RECORD_LEG),
+    ("quality", &shape::QUALITY),
+    ("counted", &shape::COUNTED),
+];
+
+/// All that a record says, by the clock of `zone`: a line for each field, a table for each part.
+fn in_full(mut record: Value, zone: &TimeZone) -> String {
+    render::localise(&mut record, zone);
+    explain(&mut record);
+    for one in part(&mut record, "segments") {
+        for end in ["from", "to"] {
+            let time = one[end].as_str().map(|time| text::local(time, zone));
+            one[end] = time.into();
+        }
+    }
+    for one in part(&mut record, "transfers") {
+        let status = one["status"].as_u64().unwrap_or_default();
+        let words = match status {
+            200 => "done",
+            482 => "target already in the call",
+            487 => "cancelled",
+            _ => reason(status, 0),
+        };
+        one["status"] = format!("{status} {words}").trim_end().into();
+    }
+    let mut tables = String::new();
+    for (field, shape) in PARTS {
+        // An empty list needs no table: it stays a line like the other fields.
+        let is_there = part(&mut record, field).next().is_some();
+        let fields = record.as_object_mut().filter(|_| is_there);
+        if let Some(Value::Array(items)) = fields.and_then(|fields| fields.remove(field)) {
+            let table = render::list(Output::Table, shape, &items);
+            tables.push_str(&format!("\n{field}\n{table}"));
+        }
+    }
+    render::one(Output::Table, &shape::CDR, &record) + &tables
+}
+
+/// The items of a list in a record.
+fn part<'r>(record: &'r mut Value, field: &str) -> impl Iterator<Item = &'r mut Value> {
+    let items = record.get_mut(field).and_then(Value::as_array_mut);
+    items.into_iter().flatten()
+}
+
+/// Says of each record whether the sound of all legs that were answered was encrypted. Nothing is said if no leg of
+/// any record was.
+fn mark_encrypted(records: &mut [Value]) {
+    fn legs(record: &Value) -> impl Iterator<Item = bool> {
+        let legs = record["legs"].as_array().into_iter().flatten();
+        let answered = legs.filter(|leg| !leg["answered_at"].is_null());
+        answered.map(|leg| leg["media"] == "srtp")
+    }
+    if !records
+        .iter()
+        .flat_map(legs)
+        .any(|is_encrypted| is_encrypted)
+    {
+        return;
+    }
+    for record in records {
+        let all = legs(record).reduce(|all, one| all && one);
+        if let Some(fields) = record.as_object_mut() {
+            fields.insert("encrypted".to_owned(), all.into());
+        }
+    }
+}
+
+/// Leaves out the transfers that failed: the table of records names those who passed a call on.
+fn leave_out_failed(record: &mut Value) {
+    let transfers = record.get_mut("transfers").and_then(Value::as_array_mut);
+    if let Some(transfers) = transfers {
+        transfers.retain(|one| one["status"] == 200);
+    }
+}
+
+/// Adds words to the SIP status of a record.
+fn explain(record: &mut Value) {
+    let Some(status) = record["sip_status"].as_u64() else {
+        return;
+    };
+    let is_callback = record.get("callback").is_some_and(Value::is_string);
+    let is_unreached = is_callback && record["disposition"] == "no_answer";
+    let words = match status {
+        // The agent has hung up, or the customer has called meanwhile.
+        487 if is_unreached => "487 cancelled by the PBX".to_owned(),
+        _ => told(record),
+    };
+    record["sip_status"] = words.into();
+}
+
+/// The SIP status of a record, with the trunk that caused it or its reason.
+pub(crate) fn told(record: &Value) -> String {
+    let [status, q850] = ["sip_status", "q850"].map(|field| record[field].as_u64().unwrap_or(0));
+    let failure = record["trunk_failure"].as_str().filter(|_| status >= 300);
+    let told = format!("{status} {}", failure.unwrap_or(reason(status, q850)));
+    told.trim_end().to_owned()
+}
+
+/// The reason why a call was not put through, by the SIP status that the caller got and the cause
+/// of Q.850; empty for others.
+fn reason(status: u64, q850: u64) -> &'static str {
+    match (status, q850) {
+        (403, 29 | 47 | 63) => "too many calls",
+        (403, 50) => "limit reached",
+        (403, 52) => "number barred",
+        (403, 57) => "not encrypted",
+        (403, 58) => "barred at this time",
+        (403, _) => "not allowed",
+        (404, _) => "unknown number",
+        (408, _) => "request timeout",
+        (414, _) => "number too long",
+        (480, 1) => "invalid forwarding target",
+        (480, 19) => "no answer",
+        (480, 20) => "no phone registered",
+        (480, 21) => "closed",
+        (480, 31) => "queue removed",
+        (480, 85) => "no call to retrieve",
+        (480, _) => "unavailable",
+        (484, _) => "incomplete number",
+        (486, 47 | 84) => "no parking slot",
+        (486, _) => "busy",
+        (487, _) => "caller cancelled",
+        (488, 57) => "SRTP required",
+        (488, 58) => "phone rejected unencrypted RTP",
+        (488, _) => "no common codec",
+        (503, 8) => "pre-empted by an emergency call",
+        (503, 34) => "all channels busy",
+        (503, _) => "out of service",
+        _ => "",
+    }
+}
+
+/// Says on stderr that there are more records and how to read them. Programs that asked for a
+/// number of records know that there may be more, and find the cursor in the last one.
+fn tell_of_more(output: Output, newest_first: bool, is_cut: bool, next: &str) {
+    let (which, option) = if newest_first {
+        ("older", "--before")
+    } else {
+        ("newer", "--after")
+    };
+    match output {
+        Output::Json if is_cut => {
+            let more = json!({ "more": { "records": which, "next": format!("{option} {next}") } });
+            eprint!("{}", render::json_line(&more));
+        }
+        Output::Table => eprintln!("{which} records: {option} {next}; use --limit N for more"),
+        Output::Csv if is_cut => eprintln!("{which} records: {option} {next}"),
+        Output::Json | Output::Csv => {}
+    }
+}
+
+fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
+    let wanted = asked.selection.last.unwrap_or(usize::MAX);
+    let newest_first = asked.selection.last.is_some();
+    let mut pages = Pages::new(&session.client, &asked.selection, newest_first, "");
+    // The first page tells the time zone.
+    let mut page = pages.next(wanted)?;
+    let mut sheet = if asked.selection.month.is_some() {
+        Sheet::of(&asked.file, asked.separator, &pages.zone, Layout::proof())?
+    } else {
+        Sheet::create(&asked.file, asked.separator, &pages.zone)?
+    };
+    let (mut count, mut told) = (0, 0);
+    while let Some(records) = page {
+        for record in &records {
+            sheet.add(record)?;
+        }
+        count += records.len();
+        if count - told >= limits::EXPORT_TOLD_EVERY && std::io::stderr().is_terminal() {
+            told = count;
+            eprintln!("{count} calls …");
+        }
+        page = if count < wanted {
+            pages.next(wanted - count)?
+        } else {
+            None
+        };
+    }
+    sheet.finish()?;
+    let file = asked.file.display().to_string();
+    let zone = pages.zone.iana_name().unwrap_or("UTC");
+    if session.output == Output::Table {
+        let file = text::clean(&file);
+        return session.print(&format!(
+            "exported {count} calls to {file} (time zone {zone})\n"
+        ));
+    }
+    let done = json!({ "file": file, "records": count, "timezone": zone });
+    session.one(&shape::EXPORTED, &done)
+}
+
+/// Converts a time for the exchange; `10m` means ten minutes ago.
+pub fn moment(text: &str, now: jiff::Timestamp) -> String {
+    let back = text::duration_s(text).ok();
+    let back = back.and_then(|seconds| i64::try_from(seconds).ok());
+    let then = back.and_then(|back| now.checked_sub(jiff::SignedDuration::from_secs(back)).ok());
+    then.map_or_else(|| text.to_owned(), |then| then.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failures_are_told_in_words() {
+        for (status, q850, wanted) in [
+            (200, 16, "200"),
+            (404, 1, "404 unknown number"),
+            (403, 21, "403 not allowed"),
+            (403, 52, "403 number barred"),
+            (480, 20, "480 no phone registered"),
+            (480, 1, "480 invalid forwarding target"),
+            (480, 0, "480 unavailable"),
+            (486, 17, "486 busy"),
+            (488, 58, "488 phone rejected unencrypted RTP"),
+            (488, 65, "488 no common codec"),
+            (503, 34, "503 all channels busy"),
+        ] {
+            let mut record = json!({ "sip_status": status, "q850": q850 });
+            explain(&mut record);
+            assert_eq!(record["sip_status"], wanted);
+        }
+        let mut older = json!({ "sip_status": null });
+        explain(&mut older);
+        assert_eq!(older["sip_status"], Value::Null);
+    }
+
+    /// A record of a call that was passed on, after an attempt that failed.
+    fn passed_on() -> Value {
+        let transfer = |to: &str, status: u64| {
+            json!({"by": "1002", "to": to, "at": "2026-11-22T01:00:30.000Z", "status": status,
+                "talk_ms": 0, "queue": null, "agent": null, "consult": null})
+        };
+        json!({"id": "cdr_1", "call": "call_1", "from": "1001", "to": "1002", "sip_status": 200,
+            "q850": 16, "started_at": "2026-11-22T01:00:00.000Z", "talk_ms": 61_000,
+            "joined": null, "exits": [], "legs": [],
+            "transfers": [transfer("1003", 486), transfer("1004", 200)],
+            "segments": [
+                {"kind": "ring", "party": "1002", "with": "1001", "ended_by": null,
+                    "from": "2026-11-22T01:00:00.000Z", "to": "2026-11-22T01:00:05.000Z"},
+                {"kind": "talk", "party": "1001", "with": "1002", "ended_by": "1002",
+                    "from": "2026-11-22T01:00:05.000Z", "to": "2026-11-22T01:01:00.000Z"}]})
+    }
+
+    #[test]
+    fn one_record_tells_the_whole_story_of_its_call() {
+        let zone = TimeZone::get("Asia/Shanghai").expect("a zone");
+        let text = in_full(passed_on(), &zone);
+        let has = |wanted: &[&str]| {
+            text.lines().any(|line| {
+                let cells = line.split("  ").map(str::trim);
+                let cells: Vec<&str> = cells.filter(|cell| !cell.is_empty()).collect();
+                cells.starts_with(wanted)
+            })
+        };
+        let (began, answered) = ("2026-11-22 09:00:00+08", "2026-11-22 09:00:05+08");
+        for wanted in [
+            &["started at", began][..],
+            &["sip status", "200"],
+            &["exits", "-"],
+            &["ring", "1002", "1001", began, answered],
+            &["talk", "1001", "1002", answered],
+            &["2026-11-22 09:00:30+08", "1002", "1003", "486 busy"],
+        ] {
+            assert!(has(wanted), "{wanted:?}: {text}");
+        }
+        let [ring, talk] = ["\nring     1002", "\ntalk     1001"].map(|part| text.find(part));
+        assert!(ring < talk, "{text}");
+    }
+
+    #[test]
+    fn lists_name_only_transfers_that_succeeded() {
+        let mut record = passed_on();
+        leave_out_failed(&mut record);
+        let text = render::list(Output::Table, &shape::CDR, &[record]);
+        assert!(text.contains("1002 to 1004"), "{text}");
+        assert!(!text.contains("1003"), "{text}");
+    }
+
+    #[test]
+    fn lists_tell_of_encryption_only_where_there_is_some() {
+        let leg = |media| json!({"media": media, "answered_at": "2026-11-22T01:00:05.000Z"});
+        let record = |one, two| json!({"legs": [leg(one), leg(two), {"media": null}]});
+        let mut records = [
+            record("rtp", "rtp"),
+            record("srtp", "rtp"),
+            record("srtp", "srtp"),
+        ];
+        for (count, is_told) in [(1, false), (3, true)] {
+            mark_encrypted(&mut records[..count]);
+            let text = render::list(Output::Table, &shape::CDR, &records[..count]);
+            assert_eq!(text.contains("ENCRYPTED"), is_told, "{text}");
+        }
+        let marks = records.map(|record| record["encrypted"].as_bool());
+        assert_eq!(marks, [false, false, true].map(Some));
+    }
+
+    #[test]
+    fn times_may_be_told_from_now() {
+        let now: jiff::Timestamp = "2026-11-22T09:00:00Z".parse().expect("a time");
+        for (text, wanted) in [
+            ("10m", "2026-11-22T08:50:00Z"),
+            ("2h", "2026-11-22T07:00:00Z"),
+            ("1d", "2026-11-21T09:00:00Z"),
+            ("2026-11-22", "2026-11-22"),
+            ("m", "m"),
+            ("", ""),
+        ] {
+            assert_eq!(moment(text, now), wanted, "{text}");
+        }
+    }
+}

@@ -1,0 +1,295 @@
+//! `strowger call ladder`: the SIP messages of a call from all nodes, and between them what the exchange
+//! decided. `trunk trace` and `extension trace` show REGISTER and OPTIONS in the same form.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use serde_json::{Value, json};
+use strowger_api::{LadderStep, SipTrace};
+
+use crate::cli::Session;
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, shape};
+use crate::text;
+
+/// The call, and the form of its ladder.
+#[derive(Debug, clap::Args)]
+pub struct LadderArgs {
+    /// ID of an active or ended call
+    pub id: String,
+    /// Output options
+    #[command(flatten)]
+    pub form: TraceArgs,
+}
+
+/// The form of a SIP trace.
+#[derive(Debug, clap::Args)]
+pub struct TraceArgs {
+    /// Show full SIP messages
+    #[arg(long)]
+    pub full: bool,
+    /// Write a pcap file for Wireshark instead; overwritten if it exists
+    #[arg(long, value_name = "FILE", conflicts_with = "full")]
+    pub pcap: Option<PathBuf>,
+    /// Mask all but the last four digits of external numbers, for sharing the trace
+    #[arg(long)]
+    pub hide_numbers: bool,
+}
+
+/// Shows the ladder of a call, or writes its messages into a file.
+pub fn run(session: &Session, asked: &LadderArgs) -> Result<Exit, Failure> {
+    show(
+        session,
+        format!("/v1/calls/{}/ladder", segment(&asked.id)),
+        &asked.form,
+    )
+}
+
+/// The same for the REGISTER and OPTIONS messages of an entry of `list`.
+pub fn trace(
+    session: &Session,
+    list: &str,
+    name: &str,
+    asked: &TraceArgs,
+) -> Result<Exit, Failure> {
+    show(session, format!("{list}/{}/trace", segment(name)), asked)
+}
+
+fn show(session: &Session, mut path: String, asked: &TraceArgs) -> Result<Exit, Failure> {
+    if asked.hide_numbers {
+        path.push_str("?numbers=last4");
+    }
+    if session.output == Output::Json && asked.pcap.is_none() {
+        let ladder: Value = session.client.get(&path)?;
+        return session.print(&render::json(&ladder));
+    }
+    let ladder: SipTrace = session.client.get(&path)?;
+    for node in &ladder.silent_nodes {
+        let node = text::clean(node);
+        eprintln!("{node} is not responding; its SIP messages are missing");
+    }
+    if !ladder.steps.iter().any(|step| step.text.is_some()) {
+        eprintln!(
+            "no SIP trace: nodes retain only recent messages, and none with ladder = \
+             false in the node file"
+        );
+    }
+    if let Some(file) = &asked.pcap {
+        return write(session, &ladder, file);
+    }
+    if session.output == Output::Csv {
+        let steps = ladder.steps.iter().map(|step| json!(step));
+        let steps: Vec<Value> = steps.collect();
+        return session.print(&render::list(Output::Csv, &shape::LADDER, &steps));
+    }
+    session.print(&drawn(&ladder.steps, &session.zone(), asked.full))
+}
+
+/// The ladder as people read it: far ends on the left, the exchange on the right.
+fn drawn(steps: &[LadderStep], zone: &TimeZone, full: bool) -> String {
+    let rows = steps.iter().map(|step| {
+        let time = step.at.parse::<Timestamp>().map(|at| {
+            let at = at.to_zoned(zone.clone());
+            at.strftime("%H:%M:%S%.3f").to_string()
+        });
+        let (peer, way) = match (&step.text, step.is_sent) {
+            (None, _) => (None, "*"),
+            (Some(_), true) => (step.to.as_deref(), "<--"),
+            (Some(_), false) => (step.from.as_deref(), "-->"),
+        };
+        let fields = step.fields.iter().filter(|(_, value)| !value.is_null());
+        let fields = fields.map(|(name, value)| format!("{name} {}", render::cell(name, value)));
+        let fields: Vec<String> = fields.collect();
+        let what = format!("{}  {}", step.what, fields.join(", "));
+        json!({
+            "time": time.unwrap_or_else(|_| step.at.clone()),
+            "peer": peer.unwrap_or_default(),
+            "way": way,
+            "node": step.node.as_deref().unwrap_or_default(),
+            "what": what.trim_end(),
+        })
+    });
+    let rows: Vec<Value> = rows.collect();
+    let table = render::list(Output::Table, &shape::LADDER, &rows);
+    if !full {
+        return table;
+    }
+    let mut lines = table.lines();
+    // The headings.
+    let mut out = format!("{}\n", lines.next().unwrap_or_default());
+    for (line, step) in lines.zip(steps) {
+        out.push_str(&format!("{line}\n"));
+        for line in step.text.iter().flat_map(|text| text.lines()) {
+            out.push_str(format!("    {}", text::clean(line)).trim_end());
+            out.push('\n');
+        }
+    }
+    out
+}
+
+fn write(session: &Session, ladder: &SipTrace, file: &Path) -> Result<Exit, Failure> {
+    let name = file.display().to_string();
+    std::fs::write(file, captured(&ladder.steps)).map_err(|why| Failure::Unwritten {
+        what: name.clone(),
+        why: why.to_string(),
+        next: "choose a writable directory".to_owned(),
+    })?;
+    session.print(&format!("{}\n", text::clean(&name)))
+}
+
+/// The messages as a capture: <https://www.ietf.org/archive/id/draft-ietf-opsawg-pcap-05.html>. Those that
+/// went over TCP are in datagrams too, so that each is whole.
+fn captured(steps: &[LadderStep]) -> Vec<u8> {
+    /// Packets begin with their IP header.
+    const RAW_IP: u32 = 101;
+    let mut out = Vec::new();
+    out.extend(0xa1b2_c3d4_u32.to_le_bytes());
+    out.extend([2, 0, 4, 0]);
+    for number in [0, 0, 262_144, RAW_IP] {
+        out.extend(number.to_le_bytes());
+    }
+    for step in steps {
+        let address = |end: &Option<String>| end.as_ref()?.parse::<SocketAddr>().ok();
+        let (Some(text), Some(from), Some(to), Ok(at)) = (
+            &step.text,
+            address(&step.from),
+            address(&step.to),
+            step.at.parse::<Timestamp>(),
+        ) else {
+            continue;
+        };
+        let packet = packet(from, to, text.as_bytes());
+        let micros = u32::try_from(at.subsec_microsecond()).unwrap_or(0);
+        let seconds = u32::try_from(at.as_second()).unwrap_or(0);
+        let length = u32::try_from(packet.len()).unwrap_or(0);
+        for number in [seconds, micros, length, length] {
+            out.extend(number.to_le_bytes());
+        }
+        out.extend(packet);
+    }
+    out
+}
+
+/// A datagram (RFC 768) in a packet (RFC 791, RFC 8200).
+fn packet(from: SocketAddr, to: SocketAddr, body: &[u8]) -> Vec<u8> {
+    /// Longest text that fits into a datagram.
+    const LONGEST: usize = 65_507;
+    const UDP: u8 = 17;
+    let body = body.get(..LONGEST).unwrap_or(body);
+    let length = u16::try_from(body.len() + 8).unwrap_or(u16::MAX);
+    let mut datagram = Vec::with_capacity(body.len() + 8);
+    for number in [from.port(), to.port(), length, 0] {
+        datagram.extend(number.to_be_bytes());
+    }
+    datagram.extend(body);
+    let mut addresses = Vec::new();
+    for end in [from.ip(), to.ip()] {
+        match end {
+            IpAddr::V4(ip) => addresses.extend(ip.octets()),
+            IpAddr::V6(ip) => addresses.extend(ip.octets()),
+        }
+    }
+    let pseudo = [&addresses[..], &[0, UDP], &length.to_be_bytes()].concat();
+    let sum = checksum(&[&pseudo, &datagram]);
+    // 0 would mean that there is none.
+    let sum = if sum == 0 { u16::MAX } else { sum };
+    datagram[6..8].copy_from_slice(&sum.to_be_bytes());
+    let mut packet = if from.is_ipv4() {
+        let all = length.saturating_add(20).to_be_bytes();
+        let mut head = vec![0x45, 0, all[0], all[1], 0, 0, 0, 0, 64, UDP, 0, 0];
+        head.extend(&addresses);
+        let sum = checksum(&[&head]);
+        head[10..12].copy_from_slice(&sum.to_be_bytes());
+        head
+    } else {
+        let length = length.to_be_bytes();
+        let mut head = vec![0x60, 0, 0, 0, length[0], length[1], UDP, 64];
+        head.extend(&addresses);
+        head
+    };
+    packet.extend(datagram);
+    packet
+}
+
+/// The checksum of the Internet (RFC 1071). Every part but the last has an even length.
+fn checksum(parts: &[&[u8]]) -> u16 {
+    let pairs = parts.iter().flat_map(|part| part.chunks(2));
+    let sum: u64 = pairs
+        .map(|pair| match *pair {
+            [high, low] => u64::from(u16::from_be_bytes([high, low])),
+            [high] => u64::from(high) << 8,
+            _ => 0,
+        })
+        .sum();
+    // The remainder by 0xffff is the sum with its carries added.
+    let folded = match sum % 0xffff {
+        0 if sum > 0 => 0xffff,
+        rest => rest,
+    };
+    !u16::try_from(folded).unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn steps() -> Vec<LadderStep> {
+        let text = "INVITE sip:4008@demo SIP/2.0\r\nCall-ID: x\r\n\r\n";
+        let fields = json!({"queue": "main", "agent": null});
+        vec![
+            LadderStep {
+                at: "2026-11-22T01:38:35.123456Z".to_owned(),
+                kind: "message".to_owned(),
+                what: "INVITE sip:4008@demo SIP/2.0".to_owned(),
+                node: Some("node_1".to_owned()),
+                from: Some("192.0.2.20:5060".to_owned()),
+                to: Some("192.0.2.10:5060".to_owned()),
+                text: Some(text.to_owned()),
+                ..LadderStep::default()
+            },
+            LadderStep {
+                at: "2026-11-22T01:38:35.125Z".to_owned(),
+                kind: "event".to_owned(),
+                what: "call.queued".to_owned(),
+                fields: fields.as_object().cloned().unwrap_or_default(),
+                ..LadderStep::default()
+            },
+        ]
+    }
+
+    #[test]
+    fn messages_and_decisions_stand_below_each_other() {
+        let zone = TimeZone::get("Asia/Shanghai").expect("a zone");
+        let text = drawn(&steps(), &zone, false);
+        let lines: Vec<&str> = text.lines().skip(1).collect();
+        assert!(
+            lines[0].starts_with("09:38:35.123  192.0.2.20:5060  -->"),
+            "{text}"
+        );
+        assert!(lines[1].ends_with("call.queued  queue main"), "{text}");
+        let full = drawn(&steps(), &zone, true);
+        assert!(full.contains("\n    Call-ID: x\n"), "{full}");
+    }
+
+    #[test]
+    fn a_capture_has_whole_packets_with_right_sums() {
+        let bytes = captured(&steps());
+        let (head, packet) = bytes.split_at(24 + 16);
+        assert!(head.starts_with(&[0xd4, 0xc3, 0xb2, 0xa1, 2, 0, 4, 0]));
+        let length = u32::from_le_bytes([head[32], head[33], head[34], head[35]]);
+        assert_eq!(usize::try_from(length), Ok(packet.len()));
+        let (ip, datagram) = packet.split_at(20);
+        assert_eq!(
+            checksum(&[ip]),
+            0,
+            "the sum over a header with its sum is 0"
+        );
+        let length = u16::try_from(datagram.len()).expect("short").to_be_bytes();
+        let pseudo = [&ip[12..20], &[0, 17], &length[..]].concat();
+        assert_eq!(checksum(&[&pseudo, datagram]), 0);
+        assert!(datagram[8..].starts_with(b"INVITE"));
+    }
+}

@@ -1,0 +1,323 @@
+//! `strowger call …`: live calls.
+
+pub mod cdr;
+pub mod ladder;
+pub mod transfer;
+pub mod why;
+
+use clap::Subcommand;
+use serde_json::Value;
+use strowger_api::Action;
+
+use self::ladder::LadderArgs;
+use super::Session;
+use super::listing::{self, CallList};
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::render::{Output, shape};
+
+/// Verbs of calls.
+#[derive(Debug, Subcommand)]
+pub enum CallVerb {
+    /// List active calls
+    List(CallList),
+    /// Show a call and its legs
+    Show {
+        /// Call ID
+        id: String,
+    },
+    /// Show a call's SIP trace and events from all nodes
+    #[command(visible_alias = "trace")]
+    Ladder(LadderArgs),
+    /// Originate a call (click-to-dial): ring the extension, then dial the number
+    #[command(visible_alias = "originate")]
+    Dial {
+        /// Calling extension
+        from: String,
+        /// Destination, as dialled from the extension
+        to: String,
+        /// Request auto-answer on the extension's phones
+        #[arg(long)]
+        auto_answer: bool,
+    },
+    /// Hang up a call
+    Hangup {
+        /// Call ID
+        id: String,
+    },
+    /// Transfer a call: blind by default, attended with --consult
+    Transfer {
+        /// Call ID
+        id: String,
+        /// Extension, queue number, external number or parking slot
+        to: String,
+        /// Transferring extension; defaults to the called party
+        #[arg(long, value_name = "EXTENSION")]
+        by: Option<String>,
+        /// Attended transfer: consult first, then hang up or run `call complete`
+        #[arg(long)]
+        consult: bool,
+        /// Wait until the target answers or the transfer fails
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Complete an attended transfer started with `call transfer --consult`
+    Complete {
+        /// Call ID
+        id: String,
+        /// If the target is still ringing, wait until it answers or the transfer fails
+        #[arg(long)]
+        wait: bool,
+    },
+    /// Cancel a consult and return to the held party
+    Reconnect {
+        /// Call ID
+        id: String,
+    },
+    /// Start a conference: merge a consult (`call transfer --consult`) or add another party
+    #[command(visible_alias = "conference")]
+    Join {
+        /// Call ID
+        id: String,
+        /// Number to dial and add to the conference
+        to: Option<String>,
+        /// Extension that adds the party; defaults to the called party
+        #[arg(long, value_name = "EXTENSION", requires = "to")]
+        by: Option<String>,
+    },
+    /// Silently monitor a call from your phone; repeat with another flag to switch mode
+    Listen(ListenArgs),
+    /// Coach the agent (same as `call listen --whisper`)
+    Whisper(ListenAt),
+    /// Barge in (same as `call listen --join`)
+    Barge(ListenAt),
+    /// Take over from the agent (same as `call listen --take-over`)
+    TakeOver(ListenAt),
+    /// Start secure DTMF capture from the other party; `call reconnect` cancels it
+    #[command(visible_alias = "secure-dtmf")]
+    Secret {
+        /// Call ID
+        id: String,
+        /// Capture name in the site configuration; optional if there is only one
+        secret: Option<String>,
+    },
+    /// Park a call; dial the parking slot to retrieve it
+    Park {
+        /// Call ID
+        id: String,
+        /// Parking slot; defaults to the first free one
+        #[arg(long, value_name = "SLOT")]
+        at: Option<String>,
+        /// Extension that parks the call; defaults to the called party
+        #[arg(long, value_name = "EXTENSION")]
+        by: Option<String>,
+    },
+    /// Start recording a call
+    Record {
+        /// Call ID
+        id: String,
+    },
+    /// Pause call recording
+    Pause {
+        /// Call ID
+        id: String,
+    },
+    /// Resume call recording
+    Resume {
+        /// Call ID
+        id: String,
+    },
+    /// Boost a queued call's priority; the score is added to queue weight and wait time
+    Prioritize {
+        /// Call ID
+        id: String,
+        /// Score to add
+        #[arg(allow_negative_numbers = true)]
+        weight: i64,
+    },
+    /// Log the customer's response to the screen pop offer, during or after the call
+    Offer {
+        /// Call ID
+        id: String,
+        /// Customer's response
+        #[arg(value_parser = ["taken", "declined"])]
+        result: String,
+    },
+    /// Log a sales lead, during or after the call. An empty value clears a field
+    Lead {
+        /// Call ID
+        id: String,
+        /// Interest level, such as warm
+        #[arg(long, value_name = "LEVEL", required_unless_present_any = ["product", "note", "next", "owner"])]
+        interest: Option<String>,
+        /// Product ID
+        #[arg(long, value_name = "ID")]
+        product: Option<String>,
+        /// Note text
+        #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+        note: Option<String>,
+        /// Follow-up date, or number of days from now
+        #[arg(long, value_name = "DAY")]
+        next: Option<String>,
+        /// Follow-up agent; with --next, defaults to the agent on the call
+        #[arg(long, value_name = "AGENT")]
+        owner: Option<String>,
+    },
+    /// Reserve a queued call for a preferred agent, up to the queue's time limit
+    Prefer {
+        /// Call ID
+        id: String,
+        /// Agent ID
+        agent: String,
+    },
+}
+
+/// The talk that a supervisor wants to hear, and the phone for it.
+#[derive(Debug, clap::Args)]
+pub struct ListenAt {
+    /// Call ID
+    pub id: String,
+    /// Your extension, which will ring
+    #[arg(long, value_name = "EXTENSION")]
+    pub at: String,
+}
+
+/// How to take part in it.
+#[derive(Debug, clap::Args)]
+pub struct ListenArgs {
+    /// The talk and the phone.
+    #[command(flatten)]
+    pub to: ListenAt,
+    /// Whisper: only the agent hears you
+    #[arg(long, group = "how")]
+    pub whisper: bool,
+    /// Barge: all parties hear you
+    #[arg(long, group = "how")]
+    pub join: bool,
+    /// Take over the call and disconnect the agent
+    #[arg(long, group = "how")]
+    pub take_over: bool,
+}
+
+/// Runs a verb of calls.
+pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
+    match verb {
+        CallVerb::List(asked) => listing::calls(session, &asked),
+        CallVerb::Show { id } => session.show("/v1/calls", &id, &shape::CALL),
+        CallVerb::Ladder(asked) => ladder::run(session, &asked),
+        CallVerb::Dial {
+            from,
+            to,
+            auto_answer,
+        } => {
+            let outcome = session.send(Action::CallDial {
+                extension: from,
+                to,
+                auto_answer,
+                data: Default::default(),
+            })?;
+            match outcome.get("call").and_then(Value::as_str) {
+                Some(call) if session.output == Output::Table => {
+                    session.print(&format!("{call}\n"))
+                }
+                _ => session.outcome(&outcome),
+            }
+        }
+        CallVerb::Hangup { id } => session.act(Action::CallHangup { call: id }),
+        CallVerb::Transfer {
+            id,
+            to,
+            by,
+            consult,
+            wait,
+        } => transfer::run(
+            session,
+            Action::CallTransfer {
+                call: id,
+                to,
+                by,
+                consult,
+            },
+            wait,
+        ),
+        CallVerb::Complete { id, wait } => {
+            transfer::run(session, Action::CallComplete { call: id }, wait)
+        }
+        CallVerb::Reconnect { id } => session.act(Action::CallReconnect { call: id }),
+        CallVerb::Secret { id, secret } => session.act(Action::CallSecret { call: id, secret }),
+        CallVerb::Join { id, to, by } => session.act(Action::CallJoin { call: id, to, by }),
+        CallVerb::Listen(args) => {
+            let mode = mode(&args);
+            listen(session, args.to, mode)
+        }
+        CallVerb::Whisper(to) => listen(session, to, Some("whisper")),
+        CallVerb::Barge(to) => listen(session, to, Some("join")),
+        CallVerb::TakeOver(to) => listen(session, to, Some("take_over")),
+        CallVerb::Park { id, at, by } => park(session, id, at, by),
+        CallVerb::Record { id } | CallVerb::Resume { id } => {
+            session.act(Action::CallRecord { call: id, on: true })
+        }
+        CallVerb::Pause { id } => session.act(Action::CallRecord {
+            call: id,
+            on: false,
+        }),
+        CallVerb::Prioritize { id, weight } => {
+            session.act(Action::CallPrioritize { call: id, weight })
+        }
+        CallVerb::Offer { id, result } => session.act(Action::Offer { call: id, result }),
+        CallVerb::Lead {
+            id,
+            interest,
+            product,
+            note,
+            next,
+            owner,
+        } => session.act(Action::Lead {
+            call: id,
+            interest,
+            product,
+            note,
+            next,
+            owner,
+        }),
+        CallVerb::Prefer { id, agent } => session.act(Action::CallPrefer { call: id, agent }),
+    }
+}
+
+/// How a supervisor wants to take part in a talk; `None` for listening alone.
+fn mode(args: &ListenArgs) -> Option<&'static str> {
+    match (args.whisper, args.join, args.take_over) {
+        (true, _, _) => Some("whisper"),
+        (_, true, _) => Some("join"),
+        (_, _, true) => Some("take_over"),
+        (false, false, false) => None,
+    }
+}
+
+fn listen(session: &Session, to: ListenAt, mode: Option<&str>) -> Result<Exit, Failure> {
+    session.act(Action::CallListen {
+        call: to.id,
+        at: to.at,
+        mode: mode.map(str::to_owned),
+    })
+}
+
+/// Parks a party and says where, because the exchange may have chosen the place.
+fn park(
+    session: &Session,
+    call: String,
+    place: Option<String>,
+    by: Option<String>,
+) -> Result<Exit, Failure> {
+    let path = format!("/v1/calls/{}", segment(&call));
+    let outcome = session.send(Action::CallPark { call, place, by })?;
+    if session.output != Output::Table {
+        return session.outcome(&outcome);
+    }
+    // The party may have hung up meanwhile.
+    let parked = session.client.get::<Value>(&path).unwrap_or_default();
+    match parked["parked_at"].as_str() {
+        Some(place) => session.print(&format!("parked at {}\n", crate::text::clean(place))),
+        None => session.outcome(&outcome),
+    }
+}

@@ -1,0 +1,98 @@
+//! `strowger call transfer` and `call complete`: they say "done" only if somebody has taken the call.
+
+use std::time::Duration;
+
+use strowger_api::{Action, Problem};
+
+use crate::cli::Session;
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::render::Output;
+use crate::stream::{Delivery, EventStream};
+use crate::transfer::{Ending, Transfer};
+
+/// The state of a transfer when the command ends.
+enum Known {
+    Ended(Ending),
+    Rings,
+    /// The node has sent no events.
+    Nothing,
+}
+
+/// Sends the command, and waits for the end of its transfer: for a moment only, unless the user wants to `wait`.
+pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failure> {
+    let Some(transfer) = Transfer::of(&action) else {
+        return session.act(action);
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(|error| Failure::Terminal {
+            why: format!("cannot start the async runtime: {error}"),
+        })?;
+    let client = &session.client;
+    let node = client.endpoint(client.attached());
+    // Before the command, since a busy phone refuses at once.
+    let stream = runtime.block_on(EventStream::open(client.access(), &node, "now"));
+    let mut outcome = session.send(action)?;
+    let patience = if wait {
+        limits::TRANSFER_AWAITED
+    } else {
+        limits::TRANSFER_GLANCE
+    };
+    let known = match stream {
+        Ok(stream) => runtime.block_on(follow(stream, &transfer, patience)),
+        Err(_) => Known::Nothing,
+    };
+    let (word, text) = match known {
+        Known::Ended(Ending::Failed(why)) => return Err(failed(why)),
+        Known::Ended(Ending::Taken) => ("taken", "done\n"),
+        Known::Rings => ("rings", "transfer started: no answer yet\n"),
+        Known::Nothing => (
+            "unknown",
+            "transfer started: result unknown; see `strowger call list`\n",
+        ),
+    };
+    if session.output == Output::Table {
+        session.print(text)?;
+    } else {
+        if let Some(fields) = outcome.as_object_mut() {
+            fields.insert("transfer".to_owned(), word.into());
+        }
+        session.outcome(&outcome)?;
+    }
+    Ok(if wait && word != "taken" {
+        Exit::Unreachable
+    } else {
+        Exit::Done
+    })
+}
+
+async fn follow(mut stream: EventStream, transfer: &Transfer, patience: Duration) -> Known {
+    let until = tokio::time::Instant::now() + patience;
+    loop {
+        match tokio::time::timeout_at(until, stream.next()).await {
+            Ok(Delivery::Event(event, _)) => {
+                if let Some(ending) = transfer.ending(&event) {
+                    return Known::Ended(ending);
+                }
+            }
+            Ok(Delivery::Ended(_) | Delivery::Refused(_)) => return Known::Nothing,
+            Err(_) => return Known::Rings,
+        }
+    }
+}
+
+/// The failure has the code with which the exchange refuses a transfer that fails at once.
+fn failed(why: &str) -> Failure {
+    Failure::Answered {
+        exit: Exit::Refused,
+        status: None,
+        problem: Problem {
+            code: "SW0604".to_owned(),
+            what: format!("transfer failed: {why}"),
+            place: None,
+            next: Some("check the call's current parties with `strowger call list`".to_owned()),
+        },
+    }
+}

@@ -1,0 +1,245 @@
+//! `strowger why CALL`: what became of a call in one sentence, and why it was offered to which agent.
+
+use serde_json::Value;
+
+use super::cdr;
+use crate::cli::Session;
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, shape};
+use crate::text;
+
+/// Shows each assignment of a call in full, because a list has no room for the agents.
+pub fn run(session: &Session, call: &str) -> Result<Exit, Failure> {
+    let path = format!("/v1/calls/{}/why", segment(call));
+    if session.output != Output::Table {
+        return session.list(&path, &shape::EXPLANATION);
+    }
+    // Nodes of earlier versions have no such sentence.
+    let first = format!("/v1/calls/{}/sentence", segment(call));
+    let first = found(session.client.get(&first))?;
+    let first = first.as_ref().and_then(|one| one["sentence"].as_str());
+    let mut parts: Vec<String> = Vec::new();
+    parts.extend(first.map(|words| format!("{}\n", text::clean(words))));
+    let mut items: Vec<Value> = session.client.get(&path)?;
+    if items.is_empty() && !call.starts_with("int_") {
+        let words = without_offer(session, call)?;
+        parts.push(format!("{}\n", text::clean(&words)));
+        return session.print(&parts.concat());
+    }
+    session.localise(&shape::EXPLANATION, &mut items);
+    let each = items.iter();
+    parts.extend(each.map(|item| render::one(Output::Table, &shape::EXPLANATION, item)));
+    session.print(&parts.join("\n"))
+}
+
+/// Says what became of a call for which the exchange explains no offer.
+fn without_offer(session: &Session, call: &str) -> Result<String, Failure> {
+    if call.starts_with("int_") {
+        return Ok("no offer to an agent is recorded".to_owned());
+    }
+    let id = segment(call);
+    if let Some(live) = found(session.client.get(&format!("/v1/calls/{id}")))? {
+        return Ok(of_live(&live));
+    }
+    let record = found(session.client.get(&format!("/v1/cdrs/{id}")))?;
+    let hidden = "the call was not offered to any agent within your token's scope";
+    Ok(record.map_or_else(|| hidden.to_owned(), |record| of_ended(&record)))
+}
+
+/// The answer; `None` if there is no such thing, or the token does not see it.
+fn found(answer: Result<Value, Failure>) -> Result<Option<Value>, Failure> {
+    match answer {
+        Ok(value) => Ok(Some(value)),
+        Err(Failure::Answered {
+            status: Some(403 | 404),
+            ..
+        }) => Ok(None),
+        Err(failure) => Err(failure),
+    }
+}
+
+fn of_live(call: &Value) -> String {
+    match (call["state"].as_str(), call["queue"].as_str()) {
+        (Some("queued"), Some(queue)) => {
+            format!("the call is waiting in queue {queue} and has not been offered to an agent yet")
+        }
+        _ => "the call is active and has not been offered to a queue agent".to_owned(),
+    }
+}
+
+fn of_ended(record: &Value) -> String {
+    let segments: &[Value] = record["segments"].as_array().map_or(&[], Vec::as_slice);
+    if record["agent"].is_string() || rang_in_queue(segments) {
+        return "agents were offered the call, but the routing decision is outside your token's scope".to_owned();
+    }
+    let end = end(record, segments);
+    let exits = record["exits"].as_array();
+    let last = exits.and_then(|exits| exits.last());
+    if let Some(queue) = record["queue"].as_str() {
+        format!("no agent in queue {queue} was offered the call: {end}")
+    } else if let Some(exit) = last {
+        let queue = exit["queue"].as_str().unwrap_or_default();
+        let why = match exit["cause"].as_str() {
+            Some("max_wait") => "after the maximum wait time",
+            Some("full") => "because it was full",
+            Some("no_agents") => "because it was unstaffed",
+            Some("key") => "by pressing the exit key",
+            _ => "under an overflow rule",
+        };
+        format!(
+            "no agent in queue {queue} was offered the call: the caller left the queue {why}; {end}"
+        )
+    } else if record["callback"].is_string() {
+        format!("this was a callback with no agent assigned yet: {end}")
+    } else {
+        format!("the call was not queued, so no agent was selected: {end}")
+    }
+}
+
+/// True if phones rang while the caller waited in a queue: only those of agents do.
+fn rang_in_queue(segments: &[Value]) -> bool {
+    let is = |one: &Value, kind: &str| one["kind"] == kind;
+    // All times have the same form, so that texts compare like times.
+    let began = |one: &Value| one["from"].as_str().map(str::to_owned);
+    let ended = |one: &Value| one["to"].as_str().map(str::to_owned);
+    let mut rings = segments.iter().filter(|one| is(one, "ring"));
+    rings.any(|ring| {
+        let mut waits = segments.iter().filter(|one| is(one, "queue"));
+        waits.any(|wait| began(wait) <= began(ring) && began(ring) < ended(wait))
+    })
+}
+
+/// Says how a call ended.
+fn end(record: &Value, segments: &[Value]) -> String {
+    if let Some(other) = record["joined"].as_str() {
+        return format!("it continued as {other}");
+    }
+    let number = |field: &str| record[field].as_u64().unwrap_or_default();
+    let status = cdr::told(record);
+    let mut rung: Vec<&str> = Vec::new();
+    for one in segments.iter().filter(|one| one["kind"] == "ring") {
+        let party = one["party"].as_str().unwrap_or_default();
+        if !rung.contains(&party) {
+            rung.push(party);
+        }
+    }
+    let went = (!rung.is_empty()).then(|| format!("it rang {}", rung.join(", ")));
+    match (record["disposition"].as_str().unwrap_or_default(), went) {
+        ("answered", _) => match answered_by(record, segments) {
+            Some(party) => format!("{party} answered it"),
+            None => "the PBX answered it".to_owned(),
+        },
+        ("self_service", _) => "the call ended in IVR self-service".to_owned(),
+        ("callback_taken", _) => "the caller requested a callback".to_owned(),
+        ("node_lost", _) => "its node failed and the call could not fail over".to_owned(),
+        ("no_answer", _) if number("sip_status") == 487 && record["callback"].is_string() => {
+            "it was cancelled before the customer answered".to_owned()
+        }
+        ("abandoned", None) if number("sip_status") == 487 => "the caller hung up".to_owned(),
+        ("abandoned", Some(went)) if number("sip_status") == 487 => {
+            format!("{went}, and the caller hung up before it was answered")
+        }
+        (_, Some(went)) => format!("{went}, and ended with {status}"),
+        (_, None) => format!("it was not connected ({status})"),
+    }
+}
+
+/// The party with which the caller talked first.
+fn answered_by<'r>(record: &'r Value, segments: &'r [Value]) -> Option<&'r str> {
+    let mut talks = segments
+        .iter()
+        .filter(|one| one["kind"] == "talk" || one["kind"] == "hold");
+    let first = talks.next()?;
+    let mut parties = [&first["party"], &first["with"]].into_iter();
+    let other = parties.find(|party| party.is_string() && **party != record["from"]);
+    other.unwrap_or(&first["with"]).as_str()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// A record of a call from 1001 in no queue, with these parts.
+    fn record(disposition: &str, status: u64, segments: Value) -> Value {
+        json!({"from": "1001", "disposition": disposition, "sip_status": status, "q850": 0,
+            "queue": null, "agent": null, "joined": null, "callback": null, "exits": [],
+            "segments": segments})
+    }
+
+    fn ring(party: &str) -> Value {
+        json!({"kind": "ring", "party": party, "with": "1001", "from": "10:00", "to": "10:01"})
+    }
+
+    #[test]
+    fn calls_in_no_queue_needed_no_agent() {
+        let talk = |with: &str| json!({"kind": "talk", "party": "1001", "with": with});
+        for (record, end) in [
+            (
+                record("answered", 200, json!([ring("1002"), talk("1002")])),
+                "1002 answered it",
+            ),
+            (
+                record("answered", 200, json!([talk("030123450")])),
+                "030123450 answered it",
+            ),
+            // A feature code.
+            (record("answered", 200, json!([])), "the PBX answered it"),
+            (
+                record("abandoned", 487, json!([ring("1002"), ring("1003")])),
+                "it rang 1002, 1003, and the caller hung up before it was answered",
+            ),
+            (
+                record("busy", 486, json!([ring("1002")])),
+                "it rang 1002, and ended with 486 busy",
+            ),
+            (
+                record("rejected", 404, json!([])),
+                "it was not connected (404 unknown number)",
+            ),
+        ] {
+            let words = format!("the call was not queued, so no agent was selected: {end}");
+            assert_eq!(of_ended(&record), words);
+        }
+    }
+
+    #[test]
+    fn calls_back_are_not_given_up_by_the_customer() {
+        let mut back = record("no_answer", 487, json!([]));
+        back["callback"] = "7".into();
+        let words = "this was a callback with no agent assigned yet: it was cancelled before \
+                     the customer answered";
+        assert_eq!(of_ended(&back), words);
+    }
+
+    #[test]
+    fn callers_may_leave_a_queue_before_any_offer() {
+        let waited = json!([{"kind": "queue", "party": "1001", "with": "main", "from": "09:59",
+            "to": "10:00"}, ring("1005"), {"kind": "talk", "party": "1001", "with": "1005"}]);
+        let mut gave_up = record("abandoned", 487, json!([waited[0]]));
+        gave_up["queue"] = "main".into();
+        let words = "no agent in queue main was offered the call: the caller hung up";
+        assert_eq!(of_ended(&gave_up), words);
+
+        let mut went_on = record("answered", 200, waited);
+        went_on["exits"] = json!([{"queue": "main", "cause": "no_agents"}]);
+        let words = "no agent in queue main was offered the call: the caller left the queue because \
+                     it was unstaffed; 1005 answered it";
+        assert_eq!(of_ended(&went_on), words);
+
+        // A token for another queue gets no explanation.
+        went_on["segments"][0]["to"] = "10:01".into();
+        assert!(of_ended(&went_on).starts_with("agents were offered"));
+    }
+
+    #[test]
+    fn live_calls_may_still_be_offered() {
+        let waits = json!({"state": "queued", "queue": "main"});
+        let words = "the call is waiting in queue main and has not been offered to an agent yet";
+        assert_eq!(of_live(&waits), words);
+        let talks = json!({"state": "bridged", "queue": null});
+        assert!(of_live(&talks).starts_with("the call is active"));
+    }
+}

@@ -1,0 +1,38 @@
+//! `strowger actor …`: where calls, agents, queues and trunks run.
+
+use clap::Subcommand;
+
+use crate::cli::Session;
+use crate::cli::listing::{self, AnyList};
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::render::shape;
+
+/// Subcommands for actors.
+#[derive(Debug, Subcommand)]
+pub enum ActorVerb {
+    /// List all actors with their node and restart count
+    List(AnyList),
+    /// Crash an actor to test its restart and alarm
+    Crash {
+        /// Actor type
+        #[arg(value_parser = ["call", "agent", "queue", "trunk", "connector"])]
+        kind: String,
+        /// Actor ID, as shown by `actor list`
+        id: String,
+    },
+}
+
+/// Runs a subcommand.
+pub fn run(session: &Session, verb: ActorVerb) -> Result<Exit, Failure> {
+    match verb {
+        ActorVerb::List(options) => listing::any(session, ("/v1/actors", &shape::ACTOR), &options),
+        ActorVerb::Crash { kind, id } => {
+            let response: serde_json::Value = session
+                .client
+                .post(&format!("/v1/actors/{kind}/{}/crash", segment(&id)), &())?;
+            let node = response["node"].as_str().unwrap_or_default();
+            session.print(&format!("crashed the {kind} actor on {node}\n"))
+        }
+    }
+}

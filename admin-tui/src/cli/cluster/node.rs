@@ -1,0 +1,147 @@
+//! `strowger node …`: lists nodes, invites new ones, drains and removes them.
+
+use std::time::{Duration, Instant};
+
+use clap::Subcommand;
+use serde_json::Value;
+use strowger_api::{Action, Node};
+
+use crate::cli::Session;
+use crate::cli::listing::{self, AnyList};
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::render::{Output, shape};
+
+/// Verbs of the cluster.
+#[derive(Debug, Subcommand)]
+pub enum ClusterVerb {
+    /// Show cluster status
+    Show,
+}
+
+/// Verbs of nodes.
+#[derive(Debug, Subcommand)]
+pub enum NodeVerb {
+    /// List entries
+    List(AnyList),
+    /// Show details
+    Show {
+        /// Node ID, such as `2` or `node_2`
+        id: String,
+    },
+    /// Print a one-time token for `strowgerd join`
+    Invite {
+        /// Token lifetime in seconds
+        #[arg(long, value_name = "S", default_value_t = 3_600)]
+        ttl_s: u64,
+    },
+    /// Move service addresses and calls off a node, and wait until it is idle
+    Drain {
+        /// Node ID, such as `2` or `node_2`
+        id: String,
+        /// Timeout in seconds; the drain continues afterwards
+        #[arg(long, value_name = "S", default_value_t = 30)]
+        within_s: u64,
+    },
+    /// Return a drained node to service
+    Undrain {
+        /// Node ID, such as `2` or `node_2`
+        id: String,
+    },
+    /// Permanently remove a node from the cluster
+    Remove {
+        /// Node ID, such as `2` or `node_2`
+        id: String,
+        /// Remove the node even if it has active calls
+        #[arg(long)]
+        force: bool,
+    },
+}
+
+/// Runs a verb of nodes.
+pub fn run(session: &Session, verb: NodeVerb) -> Result<Exit, Failure> {
+    match verb {
+        NodeVerb::List(asked) => listing::any(session, ("/v1/nodes", &shape::NODE), &asked),
+        NodeVerb::Show { id } => session.show("/v1/nodes", &node_id(&id), &shape::NODE),
+        NodeVerb::Invite { ttl_s } => {
+            let body = serde_json::json!({ "ttl_s": ttl_s });
+            let invitation = session.client.post("/v1/nodes/invite", &body)?;
+            match session.output {
+                // Print only the token, for use in `strowgerd join --token "$(…)"`.
+                Output::Table => session.print(&table_token(&invitation)),
+                Output::Json | Output::Csv => session.one(&shape::INVITATION, &invitation),
+            }
+        }
+        NodeVerb::Drain { id, within_s } => {
+            drain(session, &node_id(&id), Duration::from_secs(within_s))
+        }
+        NodeVerb::Undrain { id } => session.act(Action::NodeUndrain { node: node_id(&id) }),
+        NodeVerb::Remove { id, force } => remove(session, &node_id(&id), force),
+    }
+}
+
+/// Drains a node and prints its number of calls until it has none. If time runs out, the drain
+/// continues.
+fn drain(session: &Session, id: &str, within: Duration) -> Result<Exit, Failure> {
+    let until = Instant::now() + within;
+    let outcome = session.send(Action::NodeDrain {
+        node: id.to_owned(),
+    })?;
+    let mut shown = None;
+    loop {
+        let node: Node = session.client.get(&format!("/v1/nodes/{}", segment(id)))?;
+        // Scripts that ask for JSON expect one object or nothing on standard error.
+        let changed = shown.replace(node.calls) != Some(node.calls);
+        if changed && session.output == Output::Table {
+            eprintln!("{} has {} calls", crate::text::clean(&node.id), node.calls);
+        }
+        if node.calls == 0 {
+            return session.outcome(&outcome);
+        }
+        if Instant::now() >= until {
+            return Err(Failure::Draining {
+                node: node.id,
+                calls: node.calls,
+            });
+        }
+        std::thread::sleep(limits::DRAIN_LOOK);
+    }
+}
+
+/// Refuses to remove a node with live calls unless forced, because the calls would end.
+fn remove(session: &Session, id: &str, force: bool) -> Result<Exit, Failure> {
+    let node: Node = session.client.get(&format!("/v1/nodes/{}", segment(id)))?;
+    if !force && node.state == "up" && node.calls > 0 {
+        return Err(Failure::Usage {
+            what: format!("{id} is up and has {} active calls", node.calls),
+            next: "drain it first, or add --force".to_owned(),
+        });
+    }
+    session.act(Action::NodeRemove {
+        node: id.to_owned(),
+    })
+}
+
+fn table_token(invitation: &Value) -> String {
+    let token = invitation
+        .get("token")
+        .and_then(Value::as_str)
+        .unwrap_or_default();
+    format!("{}\n", crate::text::clean(token))
+}
+
+/// Accepts `2` and `node_2` for the same node.
+fn node_id(id: &str) -> String {
+    if !id.is_empty() && id.chars().all(|c| c.is_ascii_digit()) {
+        format!("node_{id}")
+    } else {
+        id.to_owned()
+    }
+}
+
+/// Shows the cluster.
+pub fn cluster(session: &Session) -> Result<Exit, Failure> {
+    let cluster = session.client.get("/v1/cluster")?;
+    session.one(&shape::CLUSTER, &cluster)
+}

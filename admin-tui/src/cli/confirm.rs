@@ -1,0 +1,57 @@
+//! Asks at the terminal before something that nobody can take back.
+
+use std::io::{self, BufRead, IsTerminal, Read};
+
+use serde_json::Value;
+
+use super::Session;
+use super::crm::customer::with_query;
+use crate::client::segment;
+use crate::error::Failure;
+use crate::{limits, render};
+
+/// True if somebody sits at a terminal and can be asked.
+pub fn is_somebody_there() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
+}
+
+/// True if the answer to a question is yes.
+pub fn agreed(question: &str) -> Result<bool, Failure> {
+    eprint!("{question} [yes/no] ");
+    let mut answer = String::new();
+    let mut typed = io::stdin().lock().take(limits::ANSWER_LETTERS_MAX);
+    let read = typed.read_line(&mut answer);
+    read.map_err(|error| Failure::Terminal {
+        why: format!("cannot read input: {error}"),
+    })?;
+    Ok(matches!(answer.trim(), "yes" | "y"))
+}
+
+/// The customer with an id, or those with a number, as somebody recognises them.
+pub fn people(
+    session: &Session,
+    customer: Option<&str>,
+    number: Option<&str>,
+) -> Result<String, Failure> {
+    let found: Vec<Value> = match customer {
+        Some(id) => vec![
+            session
+                .client
+                .get(&format!("/v1/customers/{}", segment(id)))?,
+        ],
+        None => {
+            let query = [("number", number.map(str::to_owned))];
+            session.client.get(&with_query("/v1/customers", &query))?
+        }
+    };
+    if found.is_empty() {
+        return Ok("no customer has this number".to_owned());
+    }
+    let person = |one: &Value| {
+        let [id, name, numbers] =
+            ["id", "name", "numbers"].map(|part| render::cell("", &one[part]));
+        format!("{id}: {name}, {numbers}")
+    };
+    let people: Vec<String> = found.iter().map(person).collect();
+    Ok(people.join("\n"))
+}

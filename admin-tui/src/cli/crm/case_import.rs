@@ -1,0 +1,155 @@
+//! `strowger case import FILE`: opens a case for each row of a table, such as the open complaints of another system.
+//!
+//! Rows that are not taken go into a file of their own, with the reason. That one is corrected and imported, so that no
+//! case is opened twice.
+
+use serde_json::json;
+use strowger_api::{CaseKind, CaseWish, ImportCheck};
+use strowger_table::{Field, Form, Row, Schema, Table, crm};
+
+use crate::cli::reject_file::Rejects;
+use crate::cli::table::{self, NotationArgs, TableArgs};
+use crate::cli::{Session, command_id};
+use crate::error::{Exit, Failure};
+use crate::render::shape;
+
+/// A table of cases.
+#[derive(Debug, clap::Args)]
+pub struct CaseTable {
+    #[command(flatten)]
+    table: TableArgs,
+    #[command(flatten)]
+    notation: NotationArgs,
+    /// Case type, if the file has no `kind` column
+    #[arg(long, value_name = "TYPE")]
+    kind: Option<String>,
+}
+
+/// Opens a case for each row of a table.
+pub fn run(session: &Session, args: &CaseTable) -> Result<Exit, Failure> {
+    let kinds: Vec<CaseKind> = session.client.get("/v1/cases/kinds")?;
+    let file = &args.table;
+    let table = file.open(&schema(&kinds), &file.options(session, &args.notation)?)?;
+    table
+        .require(&["subject", "customer", "number", "note"])
+        .map_err(|error| file.failure(error))?;
+    table::report(&table);
+    let (mut rejects, mut is_unreachable) = (Rejects::new(file, &table), false);
+    file.each_batch(&table, |rows| {
+        for row in rows {
+            let mut wish = wish(&table, row, &kinds);
+            wish.kind = wish.kind.or_else(|| args.kind.clone());
+            let reason = if row.error.is_some() {
+                row.error.clone()
+            } else if file.dry_run {
+                let mut invalid = table::check(
+                    session,
+                    &ImportCheck {
+                        cases: vec![wish],
+                        ..ImportCheck::default()
+                    },
+                )?;
+                invalid.pop().map(|reject| reject.reason)
+            } else if is_unreachable {
+                Some("not sent".to_owned())
+            } else {
+                send(session, &wish).err().map(|failure| {
+                    is_unreachable = failure.exit() == Exit::Unreachable;
+                    match failure {
+                        Failure::NoAnswer { .. } => {
+                            "no response: check whether the case was created".to_owned()
+                        }
+                        failure => failure.to_string(),
+                    }
+                })
+            };
+            if let Some(reason) = reason {
+                rejects.add(row, &reason);
+            }
+        }
+        Ok(())
+    })?;
+    if file.dry_run {
+        return table::end_dry_run(session, &table, rejects);
+    }
+    let path = rejects.file().map(|path| path.display().to_string());
+    let result = json!({"opened": table.row_count - rejects.count(), "refused": rejects.count(), "file": path});
+    table::print_result(session, &table, &shape::CASES_TAKEN, result)?;
+    let exit = rejects.finish()?;
+    Ok(if is_unreachable {
+        Exit::Unreachable
+    } else {
+        exit
+    })
+}
+
+fn schema(kinds: &[CaseKind]) -> Schema {
+    let built_in = [
+        Field::new("kind", "casetype type"),
+        Field::new("subject", "summary betreff"),
+        Field::new("customer", crm::CUSTOMER_ID),
+        Field::new("number", "phone phonenumber telephone telefon"),
+        Field::new("client", ""),
+        Field::new("owner", "assignee"),
+        Field::new("due", "duedate").of_form(Form::Date),
+        Field::new("call_back", "").of_form(Form::Date),
+        Field::new("note", "notes description"),
+    ];
+    crm::schema_with(built_in, kinds.iter().flat_map(|kind| &kind.fields))
+}
+
+/// The case that a row wishes for.
+fn wish(table: &Table, row: &Row, kinds: &[CaseKind]) -> CaseWish {
+    let mut wish = CaseWish {
+        command: Some(command_id()),
+        ..CaseWish::default()
+    };
+    let filled = table
+        .columns
+        .iter()
+        .zip(&row.cells)
+        .filter_map(|(column, text)| Some((column.field.as_ref()?, text)))
+        .filter(|(_, text)| !text.is_empty());
+    for (column, text) in filled {
+        let own = match column.as_str() {
+            "kind" => &mut wish.kind,
+            "subject" => &mut wish.subject,
+            "customer" => &mut wish.customer,
+            "number" => &mut wish.number,
+            "client" => &mut wish.client,
+            "owner" => &mut wish.owner,
+            "due" => &mut wish.due,
+            "call_back" => &mut wish.call_back,
+            "note" => &mut wish.note,
+            field => {
+                wish.fields.insert(field.to_owned(), Some(text.clone()));
+                continue;
+            }
+        };
+        *own = Some(text.clone());
+    }
+    // People write the title of the kind.
+    if let Some(kind) = &mut wish.kind {
+        let lower = kind.to_lowercase();
+        let known = kinds
+            .iter()
+            .find(|known| known.title.to_lowercase() == lower);
+        if let Some(known) = known {
+            kind.clone_from(&known.name);
+        }
+    }
+    wish
+}
+
+/// Opens a case. It is sent again for a while if it was certainly not taken, because no node could.
+fn send(session: &Session, wish: &CaseWish) -> Result<(), Failure> {
+    let mut retry = crate::cli::table::Retry::default();
+    loop {
+        match session.client.post("/v1/cases", wish) {
+            Ok(_) => return Ok(()),
+            Err(failure @ Failure::NoAnswer { .. }) => return Err(failure),
+            Err(failure) if retry.after(&failure) => {}
+            Err(failure) => return Err(failure),
+        }
+    }
+}

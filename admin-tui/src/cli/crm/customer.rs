@@ -1,0 +1,394 @@
+//! `strowger customer …`: customers, their timeline and history, edits, and questions to a company's own system.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde_json::Value;
+use strowger_api::named::{Known, Meant, choices};
+use strowger_api::{CustomerPatch, CustomerProfile, DeskRecord};
+
+use super::export::{self, ExportArgs};
+use super::gdpr;
+use super::import::{self, ImportArgs};
+use super::merge::{self, MergeArgs};
+use super::record::{history, kind_named};
+use super::segments::{standing, steps};
+use crate::cli::listing::{Paged, paged};
+use crate::cli::{Session, command_id};
+use crate::client::{Verb, segment};
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, shape};
+use crate::text::clean;
+
+/// The name under which the exchange has the fields of customers, among those of the kinds of record.
+pub const CUSTOMER: &str = "customer";
+
+/// Verbs of customers.
+#[derive(Debug, clap::Subcommand)]
+pub enum CustomerVerb {
+    /// Import customers from a file with the columns id, name, tier, tags, number, owner, client; other columns
+    /// become custom fields. Rejected rows are skipped and cause exit code 1. For contact history, see `record
+    /// import contact`
+    Import(ImportArgs),
+    /// Export all customers to a re-importable .xlsx or .csv file
+    Export(ExportArgs),
+    /// List CRM syncs and their progress
+    #[command(visible_alias = "syncs")]
+    Copies,
+    /// Start a full CRM sync now
+    #[command(visible_alias = "sync")]
+    Copy {
+        /// CRM sync name
+        name: String,
+    },
+    /// List the rows a CRM sync rejected, with reasons, 1,000 per page
+    #[command(visible_alias = "rejected")]
+    Refused {
+        /// CRM sync name
+        name: String,
+        /// Start after this row number
+        #[arg(long, value_name = "ROW")]
+        after: Option<u64>,
+    },
+    /// Look up a number in an external CRM and show the parsed response, without storing it
+    Fetch {
+        /// Phone number
+        number: String,
+        /// External CRM name, if several are configured
+        #[arg(long, value_name = "NAME")]
+        crm: Option<String>,
+    },
+    /// Show the customer funnel: key fields complete, segmented, valued, with an offer
+    #[command(visible_alias = "funnel")]
+    Steps {
+        /// Filter by client
+        #[arg(long, value_name = "NAME")]
+        client: Option<String>,
+    },
+    /// List customers
+    List {
+        /// Filter by phone number
+        #[arg(long, value_name = "N")]
+        number: Option<String>,
+        /// Filter by the prefix of any word in the name, or any substring of a Chinese name
+        #[arg(long, value_name = "TEXT")]
+        name: Option<String>,
+        /// Filter by segment
+        #[arg(long, value_name = "NAME", conflicts_with_all = ["number", "name"])]
+        segment: Option<String>,
+        /// Start after this customer ID
+        #[arg(long, value_name = "ID")]
+        after: Option<String>,
+        /// Maximum rows (default 100)
+        #[arg(long, value_name = "N")]
+        limit: Option<usize>,
+    },
+    /// Show a customer and their recent contacts
+    Show {
+        /// Customer ID or name
+        id: String,
+    },
+    /// Edit a customer: name, tier, tags, number, owner, client or a custom field
+    Edit {
+        /// Customer ID
+        id: String,
+        /// Create a new customer
+        #[arg(long)]
+        new: bool,
+        /// Update only if the current version matches
+        #[arg(long, value_name = "N", conflicts_with = "new")]
+        version: Option<u64>,
+        /// Fields to set; an empty value removes a field
+        #[arg(value_name = "KEY=VALUE", required = true)]
+        changes: Vec<String>,
+    },
+    /// Show a customer's change history
+    History {
+        /// Customer ID
+        id: String,
+        /// Show the customer as of this time: 2026-11-22, "2026-11-22 09:00", or 10m for ten minutes ago
+        #[arg(long, value_name = "TIME")]
+        at: Option<String>,
+    },
+    /// Merge duplicate customers: numbers, contacts, purchases, cases, campaign tasks and history move to the
+    /// second, and the first ID redirects to it
+    Merge(MergeArgs),
+    /// Delete a customer with their timeline, records, cases and history. The confirmation lists open cases
+    Remove {
+        /// Customer ID
+        id: String,
+        /// Skip confirmation; implied without a terminal
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Export a person's data (GDPR access request) as a ZIP file: a readable page, machine-readable data and
+    /// recordings
+    #[command(allow_missing_positional = true)]
+    Data {
+        /// Customer ID
+        #[arg(required_unless_present = "number", conflicts_with = "number")]
+        id: Option<String>,
+        /// Phone number or e-mail address of a person without a customer record
+        #[arg(long, visible_alias = "email", value_name = "N")]
+        number: Option<String>,
+        /// Output file; overwritten if it exists
+        #[arg(value_name = "FILE.zip")]
+        file: PathBuf,
+    },
+    /// Permanently erase a person (GDPR): from the database immediately, from all nodes' disks within a day. CDRs
+    /// are anonymised
+    Erase {
+        /// Customer ID
+        #[arg(required_unless_present = "number", conflicts_with = "number")]
+        id: Option<String>,
+        /// Phone number or e-mail address of a person without a customer record
+        #[arg(long, visible_alias = "email", value_name = "N")]
+        number: Option<String>,
+        /// Skip confirmation and erase even if work is pending for this person; required without a terminal
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Show erasure progress: node confirmations and backups that still hold the data. Fully confirmed erasures are
+    /// limited to the latest 100
+    Erasures,
+}
+
+/// Runs a verb of customers.
+pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
+    match verb {
+        CustomerVerb::List {
+            number,
+            name,
+            segment,
+            after,
+            limit,
+        } => {
+            let list = Paged {
+                path: "/v1/customers",
+                query: &[("number", number), ("name", name), ("segment", segment)],
+                cursor: "id",
+                after,
+                limit,
+            };
+            paged(session, list, &shape::CUSTOMER)
+        }
+        CustomerVerb::Steps { client } => steps(session, client),
+        CustomerVerb::Fetch { number, crm } => fetch(session, number, crm),
+        CustomerVerb::Show { id } => by_name(session, &id, |id| show(session, id)),
+        CustomerVerb::Edit {
+            id,
+            new,
+            version,
+            changes,
+        } => edit(session, &id, new, version, &changes),
+        CustomerVerb::Remove { id, yes } => super::customer_remove::run(session, &id, yes),
+        CustomerVerb::Merge(asked) => merge::run(session, &asked),
+        CustomerVerb::Import(asked) => {
+            import::run(session, &kind_named(session, CUSTOMER)?, &asked)
+        }
+        CustomerVerb::Export(asked) => {
+            export::run(session, &kind_named(session, CUSTOMER)?, &asked)
+        }
+        CustomerVerb::History { id, at } => by_name(session, &id, |id| {
+            history(
+                session,
+                &format!("/v1/customers/{}", segment(id)),
+                at.clone(),
+            )
+        }),
+        CustomerVerb::Data { id, number, file } => gdpr::data(session, id, number, &file),
+        CustomerVerb::Erase { id, number, yes } => gdpr::erase(session, id, number, yes),
+        CustomerVerb::Erasures => gdpr::erasures(session),
+        CustomerVerb::Copies => session.list("/v1/copies", &shape::COPY),
+        CustomerVerb::Copy { name } => {
+            let path = format!("/v1/copies/{}/run", segment(&name));
+            session.client.post(&path, &serde_json::json!({}))?;
+            session.print("sync starts in a few seconds; see `strowger customer syncs`\n")
+        }
+        CustomerVerb::Refused { name, after } => {
+            let import = format!("copy:{name}");
+            let path = format!("/v1/imports/{}/rejects", segment(&import));
+            let list = Paged {
+                path: &path,
+                query: &[],
+                cursor: "line",
+                after: after.map(|row| row.to_string()),
+                limit: Some(usize::MAX),
+            };
+            paged(session, list, &shape::REFUSED)
+        }
+    }
+}
+
+/// `path`, with a query of those parameters that are given.
+pub fn with_query(path: &str, parts: &[(&str, Option<String>)]) -> String {
+    let given = parts
+        .iter()
+        .filter_map(|(name, text)| Some(format!("{name}={}", segment(text.as_ref()?))));
+    let query: Vec<String> = given.collect();
+    if query.is_empty() {
+        return path.to_owned();
+    }
+    format!("{path}?{}", query.join("&"))
+}
+
+/// Asks a company's own system who has a number. The exit code says what came of it, for scripts.
+fn fetch(session: &Session, number: String, crm: Option<String>) -> Result<Exit, Failure> {
+    let path = with_query("/v1/card", &[("number", Some(number)), ("crm", crm)]);
+    let mut tested: Value = session.client.get(&path)?;
+    let doubts = tested
+        .as_object_mut()
+        .filter(|_| session.output == Output::Table);
+    let doubts = doubts.and_then(|tested| tested.remove("doubts"));
+    session.one(&shape::CARD_TEST, &tested)?;
+    if let Some(Value::Array(doubts)) = doubts {
+        for doubt in &doubts {
+            session.print(&format!("warning: {}\n", render::cell("", doubt)))?;
+        }
+    }
+    Ok(match tested.get("outcome").and_then(Value::as_str) {
+        Some("no_answer") => Exit::Unreachable,
+        Some("unknown") => Exit::NotFound,
+        Some("unusable") => Exit::Refused,
+        _ => Exit::Done,
+    })
+}
+
+/// Runs a command for the customer with this id. If the exchange knows none, the word is taken for a name, or for the
+/// beginning of one that only one customer has.
+fn by_name(
+    session: &Session,
+    wanted: &str,
+    run: impl Fn(&str) -> Result<Exit, Failure>,
+) -> Result<Exit, Failure> {
+    let failure = match run(wanted) {
+        Err(failure) if failure.exit() == Exit::NotFound => failure,
+        other => return other,
+    };
+    let path = with_query("/v1/customers", &[("name", Some(wanted.to_owned()))]);
+    let found: Vec<Value> = session.client.get(&path).unwrap_or_default();
+    match named(&found, wanted)? {
+        Some(id) => run(&id),
+        None => Err(failure),
+    }
+}
+
+/// The id of the only customer whom a name means; `None` if nobody has it.
+///
+/// # Errors
+/// Several customers fit.
+fn named(customers: &[Value], wanted: &str) -> Result<Option<String>, Failure> {
+    let known = customers.iter().map(|customer| Known {
+        id: customer["id"].as_str().unwrap_or_default(),
+        name: customer["name"].as_str().filter(|name| !name.is_empty()),
+    });
+    match Meant::by(wanted, known) {
+        Meant::One(id) => Ok(Some(id.to_owned())),
+        Meant::Nothing => Ok(None),
+        Meant::Several(fitting) => Err(Failure::Usage {
+            what: format!("{} customers match \"{}\"", fitting.len(), clean(wanted)),
+            next: format!(
+                "specify an ID: {}; `strowger customer list --name` lists all matches",
+                clean(&choices(&fitting))
+            ),
+        }),
+    }
+}
+
+fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
+    let path = format!("/v1/customers/{}?limit=20", segment(id));
+    let mut card: Value = session.client.get(&path)?;
+    if session.output != Output::Table {
+        return session.one(&shape::CUSTOMER, &card);
+    }
+    session.localise(&shape::CUSTOMER, std::slice::from_mut(&mut card));
+    // The contacts have a table of their own.
+    let contacts = card
+        .as_object_mut()
+        .and_then(|card| card.remove("interactions"));
+    let worked_out = card
+        .as_object_mut()
+        .and_then(|card| card.remove("standing"));
+    let records = card.as_object_mut().and_then(|card| card.remove("records"));
+    let mut text = render::one(Output::Table, &shape::CUSTOMER, &card);
+    if let Some(Ok(worked_out)) = worked_out.map(serde_json::from_value) {
+        text.push_str(&format!("\n{}", standing(&worked_out)));
+    }
+    if let Some(Ok(records)) = records.map(serde_json::from_value::<Vec<DeskRecord>>) {
+        text.push_str(&things(&records));
+    }
+    if let Some(Value::Array(contacts)) = contacts.filter(|one| *one != Value::Array(Vec::new())) {
+        text.push_str("\nlatest contacts\n");
+        text.push_str(&render::list(Output::Table, &shape::INTERACTION, &contacts));
+    }
+    session.print(&text)
+}
+
+/// The newest purchases, leads and other things of a customer, a line for each.
+fn things(records: &[DeskRecord]) -> String {
+    let mut told = String::new();
+    for record in records {
+        if told.is_empty() {
+            told.push_str("\nlatest purchases, leads and other records\n");
+        }
+        let fields = record.fields.iter();
+        let fields: Vec<String> = fields
+            .map(|field| format!("{}: {}", field.title, field.value))
+            .collect();
+        let DeskRecord { day, title, id, .. } = record;
+        let line = format!("{day}  {title} {id}  {}", fields.join("; "));
+        told.push_str(&render::cell("", &line.into()));
+        told.push('\n');
+    }
+    told
+}
+
+fn edit(
+    session: &Session,
+    id: &str,
+    new: bool,
+    version: Option<u64>,
+    changes: &[String],
+) -> Result<Exit, Failure> {
+    let mut patch = CustomerPatch {
+        command: Some(command_id()),
+        version,
+        ..CustomerPatch::default()
+    };
+    for change in changes {
+        let Some((key, text)) = change.split_once('=').filter(|(key, _)| !key.is_empty()) else {
+            return Err(Failure::Usage {
+                what: format!("invalid assignment \"{change}\""),
+                next: "use KEY=VALUE, such as tier=vip; KEY= clears a value".to_owned(),
+            });
+        };
+        patch.set(key, text);
+    }
+    let path = format!("/v1/customers/{}", segment(id));
+    let customer = if new {
+        let body = made(patch);
+        session.client.send(Verb::Put, &path, Some(&body))?
+    } else {
+        session.client.send(Verb::Patch, &path, Some(&patch))?
+    };
+    session.one(&shape::CUSTOMER, &customer)
+}
+
+/// A new customer, made from the given changes only.
+fn made(patch: CustomerPatch) -> CustomerProfile {
+    let fields = patch.fields.into_iter();
+    let fields: BTreeMap<String, String> = fields
+        .filter_map(|(name, text)| Some((name, text?)))
+        .collect();
+    CustomerProfile {
+        command: patch.command,
+        name: patch.name.unwrap_or_default(),
+        tier: patch.tier,
+        tags: patch.tags.unwrap_or_default(),
+        fields,
+        numbers: patch.numbers.unwrap_or_default(),
+        owner: patch.owner,
+        client: patch.client,
+        version: Some(0),
+    }
+}

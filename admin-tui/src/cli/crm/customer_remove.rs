@@ -1,0 +1,58 @@
+//! `strowger customer remove`, which names the open cases that go with the customer.
+
+use strowger_api::CasePage;
+
+use super::customer::with_query;
+use crate::cli::Session;
+use crate::cli::confirm::{agreed, is_somebody_there, people};
+use crate::client::{Verb, segment};
+use crate::error::{Exit, Failure};
+use crate::text::clean;
+
+/// Removes a customer. Without a terminal nobody can be asked, so deleted open cases are reported afterwards.
+pub fn run(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
+    let mut warning = None;
+    if !yes {
+        // First, because the case filter would take an unknown ID for a name.
+        let person = people(session, Some(id), None)?;
+        let cases = open_cases(session, id)?;
+        let question = match &cases {
+            Some(cases) => format!(
+                "{person}\nOpen cases:\n{cases}\nDelete this customer, these open cases and all their records?"
+            ),
+            None => format!("{person}\nDelete this customer and all their records?"),
+        };
+        if !is_somebody_there() {
+            warning = cases;
+        } else if !agreed(&question)? {
+            session.print("nothing was removed\n")?;
+            return Ok(Exit::Refused);
+        }
+    }
+    let path = format!("/v1/customers/{}", segment(id));
+    session.client.send(Verb::Delete, &path, None::<&()>)?;
+    if let Some(cases) = warning {
+        eprintln!("warning: these open cases were deleted with the customer:\n{cases}");
+    }
+    session.print("done\n")
+}
+
+/// One line per open case; `None` without any.
+fn open_cases(session: &Session, id: &str) -> Result<Option<String>, Failure> {
+    let page: CasePage = session.client.get(&with_query(
+        "/v1/cases",
+        &[("customer", Some(id.to_owned()))],
+    ))?;
+    let lines = page.cases.iter().map(|case| {
+        format!(
+            "  {} ({}) {}",
+            clean(&case.id),
+            clean(&case.kind),
+            clean(&case.subject)
+        )
+    });
+    let lines: Vec<String> = lines
+        .chain(page.next.as_ref().map(|_| "  and more".to_owned()))
+        .collect();
+    Ok((!lines.is_empty()).then(|| lines.join("\n")))
+}

@@ -1,0 +1,218 @@
+//! `strowger customer export FILE` and `strowger record export KIND FILE`: writes all of them into a file for Excel,
+//! in a form that can be imported again.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use jiff::tz::TimeZone;
+use serde_json::{Map, Value, json};
+use strowger_api::{Kind, KindField};
+
+use super::customer::{CUSTOMER, with_query};
+use crate::cli::Session;
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::render::{Output, shape};
+use crate::sheet::{Column, Kind as Form, Layout, Separator, Sheet};
+use crate::{limits, text};
+
+/// Columns of customers that need no declaration.
+const OF_CUSTOMERS: [&str; 7] = ["id", "name", "number", "tier", "tags", "owner", "client"];
+/// The same for records.
+const OF_RECORDS: [&str; 3] = ["id", "customer", "client"];
+/// Letters of the name of a sheet; Excel takes no more than 31, and a number may follow.
+const SHEET_LETTERS: usize = 24;
+
+/// A file to write.
+#[derive(Debug, clap::Args)]
+pub struct ExportArgs {
+    /// Output file (.xlsx or .csv); overwritten if it exists
+    pub file: PathBuf,
+    /// CSV delimiter; defaults to Excel's regional one, based on the site's time zone
+    #[arg(long, value_enum)]
+    pub separator: Option<Separator>,
+}
+
+/// Writes all customers, or all records of a kind.
+pub fn run(session: &Session, kind: &Kind, asked: &ExportArgs) -> Result<Exit, Failure> {
+    let zone = session.zone();
+    let layout = layout(kind, &further(session, kind)?);
+    let mut sheet = Sheet::of(&asked.file, asked.separator, &zone, layout)?;
+    let mut count: u64 = 0;
+    each(session, kind, |item| {
+        count += 1;
+        sheet.add(&flat(item))
+    })?;
+    sheet.finish()?;
+    told(session, asked, count, &zone)
+}
+
+/// Says what was written.
+pub fn told(
+    session: &Session,
+    asked: &ExportArgs,
+    count: u64,
+    zone: &TimeZone,
+) -> Result<Exit, Failure> {
+    let file = asked.file.display().to_string();
+    if session.output == Output::Table {
+        return session.print(&format!(
+            "exported {count} rows to {}\n",
+            text::clean(&file)
+        ));
+    }
+    let zone = zone.iana_name().unwrap_or("UTC");
+    let done = json!({ "file": file, "records": count, "timezone": zone });
+    session.one(&shape::EXPORTED, &done)
+}
+
+/// Reads all of them, a page at a time.
+fn each(
+    session: &Session,
+    kind: &Kind,
+    mut take: impl FnMut(&Value) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let path = match kind.name.as_str() {
+        CUSTOMER => "/v1/customers".to_owned(),
+        kind => format!("/v1/records/{}", segment(kind)),
+    };
+    let mut after: Option<String> = None;
+    loop {
+        let limit = Some(limits::RECORDS_PAGE.to_string());
+        let query = [("after", after.clone()), ("limit", limit)];
+        let page: Vec<Value> = session.client.get(&with_query(&path, &query))?;
+        page.iter().try_for_each(&mut take)?;
+        let last = page.last().and_then(|item| item["id"].as_str());
+        match last {
+            Some(last) => after = Some(last.to_owned()),
+            None => return Ok(()),
+        }
+    }
+}
+
+/// Fields that some customers have and the site does not declare. They are only known when all have been read.
+fn further(session: &Session, kind: &Kind) -> Result<Vec<String>, Failure> {
+    let mut further = BTreeSet::new();
+    if kind.name == CUSTOMER {
+        each(session, kind, |item| {
+            let fields = item["fields"].as_object().into_iter().flatten();
+            let names = fields.map(|(name, _)| name);
+            let is_new = |name: &&String| !kind.fields.iter().any(|field| field.name == **name);
+            further.extend(names.filter(is_new).cloned());
+            Ok(())
+        })?;
+    }
+    Ok(further.into_iter().collect())
+}
+
+/// The columns: those of every customer or record, then the fields of the site, then all others.
+fn layout(kind: &Kind, further: &[String]) -> Layout {
+    let own: &[&str] = match kind.name.as_str() {
+        CUSTOMER => &OF_CUSTOMERS,
+        _ => &OF_RECORDS,
+    };
+    let headings = kind.headings();
+    let heading = |field: &KindField| {
+        // A title that several fields have would not lead back to this one.
+        let leads_back = headings.get(&field.title.to_lowercase()) == Some(&field.name);
+        let heading = if leads_back {
+            &field.title
+        } else {
+            &field.name
+        };
+        heading.clone()
+    };
+    let column = |name: &str| {
+        let declared = kind.fields.iter().find(|field| field.name == name);
+        let is_number =
+            declared.is_some_and(|field| ["number", "money"].contains(&field.form.as_str()));
+        Column {
+            heading: declared.map_or_else(|| name.to_owned(), heading),
+            width: 18,
+            field: name.to_owned(),
+            kind: if is_number && !own.contains(&name) {
+                Form::Decimal
+            } else {
+                Form::Lines
+            },
+        }
+    };
+    let declared = kind.fields.iter().map(|field| field.name.as_str());
+    let declared = declared.filter(|name| !own.contains(name));
+    let names = own.iter().copied().chain(declared);
+    let names = names.chain(further.iter().map(String::as_str));
+    Layout {
+        name: kind.name.chars().take(SHEET_LETTERS).collect(),
+        columns: names.map(column).collect(),
+    }
+}
+
+/// A customer or record as a row: its fields beside what it has anyway.
+fn flat(item: &Value) -> Value {
+    let mut row: Map<String, Value> = item["fields"].as_object().cloned().unwrap_or_default();
+    for name in OF_CUSTOMERS.iter().chain(&OF_RECORDS) {
+        if let Some(value) = item.get(*name) {
+            row.insert((*name).to_owned(), value.clone());
+        }
+    }
+    for (column, list) in [("number", "numbers"), ("tags", "tags")] {
+        if let Some(items) = item.get(list).and_then(Value::as_array) {
+            let items: Vec<&str> = items.iter().filter_map(Value::as_str).collect();
+            row.insert(column.to_owned(), items.join(";").into());
+        }
+    }
+    row.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_lead_back_to_their_fields() {
+        let field = |name: &str, title: &str, form: &str| KindField {
+            name: name.to_owned(),
+            title: title.to_owned(),
+            form: form.to_owned(),
+            ..KindField::default()
+        };
+        let kind = Kind {
+            name: CUSTOMER.to_owned(),
+            title: "Customer".to_owned(),
+            fields: vec![
+                field("number", "Telefon", "text"),
+                field("city", "Ort", "text"),
+                field("place", "Ort", "text"),
+                field("debt", "Schulden", "money"),
+            ],
+        };
+        let layout = layout(&kind, &["note".to_owned()]);
+        let headings: Vec<&str> = layout
+            .columns
+            .iter()
+            .map(|one| one.heading.as_str())
+            .collect();
+        let all = kind.headings();
+        for column in &layout.columns {
+            let back = all.get(&column.heading.to_lowercase());
+            assert_eq!(
+                back.unwrap_or(&column.heading),
+                &column.field,
+                "{headings:?}"
+            );
+        }
+        assert!(headings.contains(&"Telefon") && headings.contains(&"Schulden"));
+        let debt = layout.columns.iter().find(|column| column.field == "debt");
+        assert_eq!(debt.expect("it is there").kind, Form::Decimal);
+    }
+
+    #[test]
+    fn a_row_has_fields_beside_the_rest() {
+        let item = json!({"id": "C1", "name": "Li", "numbers": ["+491", "+492"], "tags": ["a"],
+            "tier": null, "fields": {"city": "Köln"}, "version": 3});
+        let row = flat(&item);
+        assert_eq!(row["number"], "+491;+492");
+        assert_eq!((&row["city"], &row["tags"]), (&json!("Köln"), &json!("a")));
+        assert_eq!(row.get("version"), None);
+    }
+}

@@ -1,0 +1,200 @@
+//! `strowger customer data`, `erase` and `erasures`: somebody outside wants to know what there is, or to be forgotten.
+
+use std::path::Path;
+
+use serde_json::Value;
+use strowger_api::{Erasure, ErasureWish};
+
+use super::customer::with_query;
+use crate::cli::confirm::{agreed, is_somebody_there, people};
+use crate::cli::listing::tell_of_cut;
+use crate::cli::{Session, recording};
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::render::{self, Output, shape};
+use crate::text::clean;
+
+/// Writes all data of a person into a file.
+pub fn data(
+    session: &Session,
+    customer: Option<String>,
+    number: Option<String>,
+    file: &Path,
+) -> Result<Exit, Failure> {
+    let query = [("customer", customer), ("number", number)];
+    recording::write_sound(session, &with_query("/v1/person/data", &query), file)
+}
+
+/// Erases a person, and says what follows from that. Unless somebody is sure, it shows who that is and asks.
+pub fn erase(
+    session: &Session,
+    customer: Option<String>,
+    number: Option<String>,
+    sure: bool,
+) -> Result<Exit, Failure> {
+    if !sure {
+        if !is_somebody_there() {
+            return Err(Failure::Usage {
+                what: "erasure is irreversible and cannot be confirmed without a terminal"
+                    .to_owned(),
+                next: "verify the person with `strowger customer show`, then add --yes".to_owned(),
+            });
+        }
+        let people = match &number {
+            Some(address) if address.contains('@') => clean(address).to_string(),
+            _ => people(session, customer.as_deref(), number.as_deref())?,
+        };
+        let question = format!("{people}\nPermanently erase this person? This cannot be undone.");
+        if !agreed(&question)? {
+            session.print("nothing was erased\n")?;
+            return Ok(Exit::Refused);
+        }
+    }
+    let wish = ErasureWish {
+        customer,
+        number,
+        sure,
+    };
+    let begun: Value = session.client.post("/v1/erasures", &wish)?;
+    show(session, vec![begun])
+}
+
+/// Lists erasures.
+pub fn erasures(session: &Session) -> Result<Exit, Failure> {
+    let rows: Vec<Value> = session.client.get("/v1/erasures")?;
+    if rows.len() >= limits::RECORDS_USUAL {
+        let next = "older, fully confirmed erasures are not listed";
+        tell_of_cut(session.output, None, next);
+    }
+    if session.output == Output::Table {
+        return show(session, rows);
+    }
+    session.print(&render::list(session.output, &shape::ERASURE, &rows))
+}
+
+fn show(session: &Session, mut all: Vec<Value>) -> Result<Exit, Failure> {
+    if session.output != Output::Table {
+        return match all.first() {
+            Some(one) => session.one(&shape::ERASURE, one),
+            None => Ok(Exit::Done),
+        };
+    }
+    session.localise(&shape::ERASURE, &mut all);
+    let all = all.into_iter().map(serde_json::from_value::<Erasure>);
+    let told: Vec<String> = all.filter_map(|one| Some(words(&one.ok()?))).collect();
+    match told.is_empty() {
+        true => session.print("no erasures\n"),
+        false => session.print(&clean_lines(&told.join("\n"))),
+    }
+}
+
+/// The text without signs that a terminal would obey. Folders of backups may have any names.
+fn clean_lines(text: &str) -> String {
+    text.lines()
+        .map(|line| format!("{}\n", clean(line)))
+        .collect()
+}
+
+/// An erasure in words, one line for each thing that somebody may have to answer or to do.
+fn words(one: &Erasure) -> String {
+    let mut lines = vec![format!(
+        "{}, requested {} by {}",
+        one.id, one.asked_at, one.by
+    )];
+    let gone = one.gone_at.as_deref().unwrap_or_default();
+    lines.push(match one.state.as_str() {
+        "waits" => "  database: pending until the person's call ends".to_owned(),
+        "goes_on" => "  database: in progress; see `strowger customer erasures`".to_owned(),
+        _ => format!(
+            "  database: erased {gone}; {} recordings and {} voicemail messages deleted, {} CDRs anonymised",
+            one.recordings, one.messages, one.calls
+        ),
+    });
+    match &one.confirmed_at {
+        Some(at) => lines.push(format!("  logs and disks: purged on all nodes {at}")),
+        None => lines.push(format!("  logs and disks: {}", disks(one))),
+    }
+    if !one.held.is_empty() {
+        let held = one.held.join(", ");
+        lines.push(format!("  retained under legal hold: {held}"));
+    }
+    for backup in &one.backups {
+        let end = match &backup.gone_at {
+            Some(at) => format!("expires around {at}"),
+            None => "manual backup, delete it yourself".to_owned(),
+        };
+        let (node, place, taken) = (&backup.node, &backup.place, &backup.taken_at);
+        lines.push(format!("  backup of {taken} on {node}, {place}: {end}"));
+    }
+    let elsewhere = one
+        .elsewhere
+        .iter()
+        .map(|what| format!("  manual action required: {what}"));
+    lines.extend(elsewhere);
+    lines.join("\n") + "\n"
+}
+
+/// How far the nodes have come.
+fn disks(one: &Erasure) -> String {
+    let clean = one.nodes.iter().filter(|node| node.clean).count();
+    let mut text = format!("{clean} of {} nodes", one.nodes.len());
+    let left = || one.nodes.iter().filter(|node| !node.clean);
+    if left().any(|node| node.down_since_at.is_none()) {
+        text.push_str("; remaining nodes within a day");
+    }
+    for node in left() {
+        if let Some(since) = &node.down_since_at {
+            let node = &node.node;
+            text.push_str(&format!(
+                "; {node} has been down since {since} and will purge when it rejoins"
+            ));
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_api::{ErasureBackup, ErasureNode};
+
+    use super::*;
+
+    #[test]
+    fn an_erasure_says_what_is_left_and_until_when() {
+        let node = |name: &str, clean, down: Option<&str>| ErasureNode {
+            node: name.to_owned(),
+            clean,
+            down_since_at: down.map(str::to_owned),
+        };
+        let backup = |place: &str, gone_at: Option<&str>| ErasureBackup {
+            node: "node_1".to_owned(),
+            place: place.to_owned(),
+            taken_at: "monday".to_owned(),
+            gone_at: gone_at.map(str::to_owned),
+        };
+        let one = Erasure {
+            id: "erasure_1".to_owned(),
+            state: "gone".to_owned(),
+            gone_at: Some("noon".to_owned()),
+            calls: 3,
+            held: vec!["rec_1".to_owned()],
+            nodes: vec![
+                node("node_1", true, None),
+                node("node_3", false, Some("sunday")),
+            ],
+            backups: vec![backup("/a", Some("friday")), backup("/b", None)],
+            ..Erasure::default()
+        };
+        let text = words(&one);
+        for wanted in [
+            "erased noon",
+            "3 CDRs anonymised",
+            "1 of 2 nodes; node_3 has been down since sunday",
+            "legal hold: rec_1",
+            "/a: expires around friday",
+            "/b: manual backup",
+        ] {
+            assert!(text.contains(wanted), "{wanted}: {text}");
+        }
+    }
+}

@@ -1,0 +1,362 @@
+//! `strowger customer import` and `strowger record import`: uploads a table in batches.
+//!
+//! The cluster stores the progress, so an interrupted import can be resumed. An import is identified by the name and
+//! content of its file, so that another file never continues it.
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
+use std::io::BufRead;
+use std::path::Path;
+
+use serde_json::{Value, json};
+use strowger_api::{CustomerImport, CustomerLine, CustomerReject, Kind};
+use strowger_table::crm::{self, CustomerColumns};
+use strowger_table::{Error, Form, Row, Schema, Source, Table, cell};
+
+use super::customer::{CUSTOMER, with_query};
+use crate::cli::Session;
+use crate::cli::reject_file::Rejects;
+use crate::cli::table::{self, NotationArgs, TableArgs};
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::render::shape;
+use crate::text::clean;
+
+/// A file to import.
+#[derive(Debug, clap::Args)]
+pub struct ImportArgs {
+    #[command(flatten)]
+    table: TableArgs,
+    #[command(flatten)]
+    notation: NotationArgs,
+    /// Resume an interrupted import of the same file
+    #[arg(long, conflicts_with = "dry_run")]
+    resume: bool,
+    /// Overwrite all imported columns, even with empty cells and even if edited since the last import
+    #[arg(long)]
+    overwrite: bool,
+}
+
+/// Imports customers, or records of a type.
+pub fn run(session: &Session, kind: &Kind, args: &ImportArgs) -> Result<Exit, Failure> {
+    let (file, is_customer) = (&args.table, kind.name == CUSTOMER);
+    let failed = |error| file.failure(error);
+    let (source, options) = (file.source()?, file.options(session, &args.notation)?);
+    let table = Table::open(&source, &schema(kind), &options).map_err(failed)?;
+    let needed: &[&str] = if is_customer {
+        &["id", "name", "number"]
+    } else {
+        &["id", "customer"]
+    };
+    table.require(needed).map_err(failed)?;
+    table::report(&table);
+    if !table.has("id") {
+        eprintln!(
+            "no id column: IDs are derived from each row; choose a column with --map COLUMN=id"
+        );
+    }
+    let columns = CustomerColumns::of_table(&table, &options.locale);
+    let subject = format!("{}{}", kind.name, file.sheet.as_deref().unwrap_or_default());
+    let id = identity(&source, &file.file, &subject).map_err(failed)?;
+    let import = Import {
+        session,
+        table: &table,
+        upload: json!({"import": id, "offset": 0, "rows": [], "columns": columns.names(), "overwrite": args.overwrite}),
+        customers: is_customer.then_some(columns),
+        rejects: Rejects::new(file, &table),
+        seen: HashMap::new(),
+        hasher: RandomState::new(),
+        warnings: 0,
+    };
+    if file.dry_run {
+        import.dry_run(file, kind)
+    } else {
+        import.store(args, kind, &id)
+    }
+}
+
+fn schema(kind: &Kind) -> Schema {
+    if kind.name == CUSTOMER {
+        return crm::customer_schema(kind);
+    }
+    let mut schema = crm::record_schema(kind);
+    if kind.name == Kind::of_contacts().name {
+        let dates = schema
+            .fields
+            .iter_mut()
+            .filter(|field| field.name == "date");
+        dates.for_each(|field| field.form = Form::Date);
+    }
+    schema
+}
+
+struct Import<'i> {
+    session: &'i Session,
+    table: &'i Table,
+    /// The fields that every upload has.
+    upload: Value,
+    /// `None` for records.
+    customers: Option<CustomerColumns>,
+    rejects: Rejects,
+    /// The line of each ID so far, or the count of each record without one, by hash.
+    seen: HashMap<u64, u64>,
+    hasher: RandomState,
+    warnings: usize,
+}
+
+impl Import<'_> {
+    fn dry_run(mut self, file: &TableArgs, kind: &Kind) -> Result<Exit, Failure> {
+        let list = if self.customers.is_some() {
+            "customers"
+        } else {
+            "records"
+        };
+        file.each_batch(self.table, |rows| {
+            let (upload, mut rejects) = self.batch(rows);
+            let check = json!({"target": kind.name, list: upload});
+            rejects.extend(table::send::<Vec<CustomerReject>>(
+                self.session,
+                "/v1/imports/check",
+                &check,
+            )?);
+            self.rejects.add_listed(rows, &rejects);
+            Ok(())
+        })?;
+        self.count_warnings();
+        table::end_dry_run(self.session, self.table, self.rejects)
+    }
+
+    fn store(mut self, args: &ImportArgs, kind: &Kind, id: &str) -> Result<Exit, Failure> {
+        let session = self.session;
+        let path = match kind.name.as_str() {
+            CUSTOMER => "/v1/customers/import".to_owned(),
+            kind => format!("/v1/records/{}/import", segment(kind)),
+        };
+        let mut progress = match known(session, id)? {
+            Some(known) if args.resume => known,
+            _ => table::send(
+                session,
+                &path,
+                &json!({"import": id, "offset": 0, "rows": [], "restart": true}),
+            )?,
+        };
+        if progress.rows > 0 {
+            eprintln!("resuming after {} rows", progress.rows);
+        }
+        let earlier = if progress.rejected > 0 {
+            refused(session, id)?
+        } else {
+            Vec::new()
+        };
+        let mut offset = 0;
+        args.table.each_batch(self.table, |rows| {
+            let stored =
+                usize::try_from(progress.rows.saturating_sub(offset)).unwrap_or(usize::MAX);
+            let (stored, new) = rows.split_at(stored.min(rows.len()));
+            // Rows that are already stored still count for duplicate IDs.
+            self.batch(stored);
+            self.rejects.add_listed(stored, &earlier);
+            offset += rows.len() as u64;
+            let is_last = offset == self.table.row_count;
+            if new.is_empty() && (!is_last || progress.state == "ended") {
+                return Ok(());
+            }
+            let (mut upload, mut rejects) = self.batch(new);
+            (upload["offset"], upload["last"]) = (json!(progress.rows), json!(is_last));
+            let before = progress.rejected;
+            progress = table::send(session, &path, &upload)?;
+            rejects.append(&mut progress.rejects);
+            if before + (rejects.len() as u64) < progress.rejected {
+                // Some were rejected only when they were applied.
+                rejects.extend(refused(session, id)?);
+            }
+            self.rejects.add_listed(new, &rejects);
+            for doubt in std::mem::take(&mut progress.doubts) {
+                self.warn(doubt.line, &doubt.reason);
+            }
+            Ok(())
+        })?;
+        self.count_warnings();
+        if let missing @ 1.. = progress.rejected.saturating_sub(self.rejects.count()) {
+            eprintln!(
+                "{missing} further rejected rows are not listed; import the file again without --resume"
+            );
+        }
+        table::print_result(session, self.table, &shape::IMPORT, json!(progress))?;
+        if let Some(run) = &progress.run {
+            eprintln!("to undo this import: strowger import undo {}", clean(run));
+        }
+        let exit = self.rejects.finish()?;
+        Ok(if progress.rejected > 0 {
+            Exit::Refused
+        } else {
+            exit
+        })
+    }
+
+    /// The upload of these rows, and those that are rejected before it.
+    fn batch(&mut self, rows: &[Row]) -> (Value, Vec<CustomerReject>) {
+        let (mut lines, mut rejects) = (Vec::new(), Vec::new());
+        for row in rows {
+            match self.line(row) {
+                Ok(line) => lines.push(line),
+                Err(reason) => rejects.push(CustomerReject {
+                    line: row.line,
+                    reason,
+                }),
+            }
+        }
+        let mut upload = self.upload.clone();
+        (upload["rows"], upload["rejects"]) = (Value::Array(lines), json!(rejects));
+        (upload, rejects)
+    }
+
+    fn line(&mut self, row: &Row) -> Result<Value, String> {
+        let has_id = self.table.has("id");
+        if let Some(columns) = &self.customers {
+            let mut customer = columns.line(row)?;
+            if !has_id {
+                customer.id = customer_id(&customer);
+            }
+            self.check_unique(&customer.id, row.line)?;
+            for number in customer
+                .numbers
+                .iter()
+                .filter(|text| cell::contains_phone(text) && !cell::is_phone(text))
+            {
+                self.warn(
+                    row.line,
+                    &format!(
+                        "only the main number of \"{}\" is stored",
+                        cell::excerpt(number)
+                    ),
+                );
+            }
+            return Ok(json!(customer));
+        }
+        let mut record = crm::record_line(self.table, row)?;
+        if has_id {
+            self.check_unique(&record.id, row.line)?;
+        } else {
+            // Two equal purchases are two records.
+            let content = json!([record.customer, record.client, record.fields]).to_string();
+            let count = self.seen.entry(self.hasher.hash_one(&content)).or_default();
+            *count += 1;
+            record.id = derived_id(&format!("{content}{count}"));
+        }
+        Ok(json!(record))
+    }
+
+    /// A repeated ID would silently overwrite the earlier row.
+    fn check_unique(&mut self, id: &str, line: u64) -> Result<(), String> {
+        match *self.seen.entry(self.hasher.hash_one(id)).or_insert(line) {
+            first if first == line || id.is_empty() => Ok(()),
+            first if self.table.has("id") => Err(format!(
+                "duplicate id {}, first seen on line {first}",
+                cell::excerpt(id)
+            )),
+            first => Err(format!(
+                "same name and first number or e-mail address as line {first}"
+            )),
+        }
+    }
+
+    fn warn(&mut self, line: u64, warning: &str) {
+        self.warnings += 1;
+        if self.warnings <= limits::DOUBTS_TOLD {
+            eprintln!("warning, line {line}: {}", clean(warning));
+        }
+    }
+
+    fn count_warnings(&self) {
+        if self.warnings > limits::DOUBTS_TOLD {
+            eprintln!("{} more warnings", self.warnings - limits::DOUBTS_TOLD);
+        }
+    }
+}
+
+/// The same on every import of this contact, however its number is formatted.
+fn customer_id(customer: &CustomerLine) -> String {
+    let digits = customer.numbers.first().map(|number| {
+        number
+            .chars()
+            .rev()
+            .filter(|char| char.is_numeric())
+            .take(9)
+            .collect()
+    });
+    let contact: Option<String> = digits.or_else(|| customer.fields.get("email").cloned());
+    derived_id(&json!([customer.name, contact, customer.client]).to_string())
+}
+
+/// Letters only, so that neither a spreadsheet nor number masking changes it.
+fn derived_id(content: &str) -> String {
+    let hash = blake3::hash(content.as_bytes());
+    hash.as_bytes()
+        .iter()
+        .take(14)
+        .map(|byte| char::from(b'a' + byte % 26))
+        .collect()
+}
+
+/// The exchange's progress with this import; `None` when it does not know the import.
+fn known(session: &Session, id: &str) -> Result<Option<CustomerImport>, Failure> {
+    match session.client.get(&format!("/v1/imports/{}", segment(id))) {
+        Ok(known) => Ok(Some(known)),
+        Err(failure) if failure.exit() == Exit::NotFound => Ok(None),
+        Err(failure) => Err(failure),
+    }
+}
+
+/// The refused lines of an import, as far as the exchange keeps them.
+fn refused(session: &Session, id: &str) -> Result<Vec<CustomerReject>, Failure> {
+    let path = format!("/v1/imports/{}/rejects", segment(id));
+    let mut all: Vec<CustomerReject> = Vec::new();
+    loop {
+        let query = [
+            ("after", all.last().map(|last| last.line.to_string())),
+            ("limit", Some("1000".to_owned())),
+        ];
+        let page: Vec<CustomerReject> = session.client.get(&with_query(&path, &query))?;
+        if page.is_empty() {
+            return Ok(all);
+        }
+        all.extend(page);
+    }
+}
+
+/// The file's name, and a hash (FNV-1a) of its content and of what is imported from it.
+fn identity(source: &Source, path: &Path, subject: &str) -> Result<String, Error> {
+    let add = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+    let mut hash = subject.as_bytes().iter().fold(0xcbf2_9ce4_8422_2325, add);
+    let mut reader = source.reader();
+    while let bytes @ [_, ..] = reader.fill_buf()? {
+        hash = bytes.iter().fold(hash, add);
+        let length = bytes.len();
+        reader.consume(length);
+    }
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+    let stem = stem
+        .chars()
+        .filter(|char| char.is_alphanumeric() || "-_.".contains(*char));
+    Ok(format!("{}-{hash:016x}", stem.take(40).collect::<String>()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn another_content_is_another_import() {
+        let id = |text: &str, kind| {
+            identity(&text.as_bytes().into(), Path::new("my customers.csv"), kind)
+                .expect("readable")
+        };
+        let first = id("id\n1\n", CUSTOMER);
+        assert!(first.starts_with("mycustomers-"), "{first}");
+        assert_eq!(id("id\n1\n", CUSTOMER), first);
+        assert_ne!(id("id\n1\n", "purchase"), first);
+        assert_ne!(id("id\n2\n", CUSTOMER), first);
+    }
+}

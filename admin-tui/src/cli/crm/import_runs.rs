@@ -1,0 +1,132 @@
+//! `strowger import …`: lists past imports of customers and records, and undoes one.
+
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+use strowger_api::ImportRun;
+
+use crate::cli::Session;
+use crate::cli::confirm::{agreed, is_somebody_there};
+use crate::cli::listing::{Paged, paged};
+use crate::cli::table::{self, Retry};
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, shape};
+use crate::text::clean;
+
+const PATH: &str = "/v1/import-runs";
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Verbs of past imports.
+#[derive(Debug, clap::Subcommand)]
+pub enum ImportVerb {
+    /// List the imports of the last 30 days that changed something, oldest first
+    List,
+    /// Show an import and the progress of its undo
+    Show {
+        /// ID from `import list`
+        id: String,
+    },
+    /// Remove the rows and DNC entries that an import added, and restore the rows that it overwrote. Rows edited
+    /// since are spared and listed
+    Undo {
+        /// ID from `import list` or the import's output
+        id: String,
+        /// Skip confirmation; implied without a terminal
+        #[arg(long)]
+        yes: bool,
+    },
+    /// List all rows that an undo has spared
+    Spared {
+        /// ID from `import list`
+        id: String,
+    },
+}
+
+/// Runs a verb of past imports.
+pub fn run(session: &Session, verb: ImportVerb) -> Result<Exit, Failure> {
+    let list = |path: &str, cursor, shape| {
+        let all = Paged {
+            path,
+            query: &[],
+            cursor,
+            after: None,
+            limit: Some(usize::MAX),
+        };
+        paged(session, all, shape)
+    };
+    match verb {
+        ImportVerb::List => list(PATH, "id", &shape::IMPORT_RUN),
+        ImportVerb::Show { id } => {
+            session.one(&shape::IMPORT_RUN, &session.client.get(&path(&id, ""))?)
+        }
+        ImportVerb::Undo { id, yes } => undo(session, &id, yes),
+        ImportVerb::Spared { id } => list(&path(&id, "/spared"), "cursor", &shape::SPARED_ROW),
+    }
+}
+
+fn path(id: &str, rest: &str) -> String {
+    format!("{PATH}/{}{rest}", segment(id))
+}
+
+fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
+    let run: ImportRun = session.client.get(&path(id, ""))?;
+    let question = format!(
+        "{} by {} created {} rows, overwrote {} and added {} DNC entries. Undo it?",
+        run.import, run.by, run.created, run.updated, run.dnc_added
+    );
+    if !yes && is_somebody_there() && !agreed(&clean(&question))? {
+        session.print("nothing was undone\n")?;
+        return Ok(Exit::Refused);
+    }
+    let run = await_end(session, table::send(session, &path(&run.id, "/undo"), &())?)?;
+    let spared: Vec<Value> = session.client.get(&path(&run.id, "/spared"))?;
+    if session.output == Output::Table {
+        session.print(&format!(
+            "{} rows removed, {} restored, {} DNC entries removed, {} spared\n",
+            run.removed, run.restored, run.dnc_removed, run.spared
+        ))?;
+        if !spared.is_empty() {
+            session.print(&render::list(session.output, &shape::SPARED_ROW, &spared))?;
+        }
+    } else {
+        let mut result = json!(run);
+        result["spared_rows"] = json!(spared);
+        session.one(&shape::IMPORT_RUN, &result)?;
+    }
+    let shown = if session.output == Output::Csv {
+        0
+    } else {
+        spared.len() as u64
+    };
+    if run.spared > shown {
+        eprintln!(
+            "to list all spared rows: strowger import spared {}",
+            clean(&run.id)
+        );
+    }
+    Ok(Exit::Done)
+}
+
+/// Polls through a failover. The undo continues if this program ends.
+fn await_end(session: &Session, mut run: ImportRun) -> Result<ImportRun, Failure> {
+    let (mut retry, mut reported) = (Retry::default(), (Instant::now(), run.remaining));
+    while run.state != "undone" {
+        std::thread::sleep(POLL_INTERVAL);
+        match session.client.get(&path(&run.id, "")) {
+            Ok(current) => (run, retry) = (current, Retry::default()),
+            Err(failure) if retry.after(&failure) => continue,
+            Err(failure) => return Err(failure),
+        }
+        if reported.0.elapsed() >= PROGRESS_INTERVAL {
+            let hint = match run.remaining == reported.1 {
+                true => "; an undo waits for pending erasures, see `strowger customer erasures`",
+                false => "",
+            };
+            eprintln!("{} changes left{hint}", run.remaining);
+            reported = (Instant::now(), run.remaining);
+        }
+    }
+    Ok(run)
+}

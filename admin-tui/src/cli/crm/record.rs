@@ -1,0 +1,316 @@
+//! `strowger record …`: records of each kind that the site has, and their history.
+
+use jiff::tz::TimeZone;
+use serde_json::{Value, json};
+use strowger_api::{Kind, PastChange, PastVersion, Record, RecordPatch, RecordWish, record_doubt};
+
+use super::customer::{CUSTOMER, with_query};
+use super::export::{self, ExportArgs};
+use super::import::{self, ImportArgs};
+use crate::cli::call::cdr::moment;
+use crate::cli::listing::{Paged, paged};
+use crate::cli::{Session, command_id};
+use crate::client::{Verb, segment};
+use crate::error::{Exit, Failure};
+use crate::render::{Output, shape};
+use crate::text::clean;
+
+/// Verbs of records.
+#[derive(Debug, clap::Subcommand)]
+pub enum RecordVerb {
+    /// List record types and their fields
+    #[command(visible_alias = "types")]
+    Kinds,
+    /// List records of one type
+    List {
+        /// Record type, such as purchase
+        kind: String,
+        /// Only this customer's records, newest first
+        #[arg(long, value_name = "ID")]
+        customer: Option<String>,
+        /// Start after this record ID
+        #[arg(long, value_name = "ID")]
+        after: Option<String>,
+        /// Maximum rows (default 100)
+        #[arg(long, value_name = "N")]
+        limit: Option<usize>,
+    },
+    /// Show a record
+    Show {
+        /// Record type
+        kind: String,
+        /// Record ID
+        id: String,
+    },
+    /// Create or update a record: customer, client and the fields of its type
+    Set {
+        /// Record type
+        kind: String,
+        /// Record ID
+        id: String,
+        /// Update only if the current version matches; 0 to create only
+        #[arg(long, value_name = "N")]
+        version: Option<u64>,
+        /// Fields to set; an empty value removes a field
+        #[arg(value_name = "KEY=VALUE", required = true)]
+        changes: Vec<String>,
+    },
+    /// Delete a record and its history
+    Delete {
+        /// Record type
+        kind: String,
+        /// Record ID
+        id: String,
+    },
+    /// Show a record's change history
+    History {
+        /// Record type
+        kind: String,
+        /// Record ID
+        id: String,
+        /// Show the record as of this time: 2026-11-22, "2026-11-22 09:00", or 10m for ten minutes ago
+        #[arg(long, value_name = "TIME")]
+        at: Option<String>,
+    },
+    /// Import records from a file with the columns id, customer, client and the type's fields, by name or title.
+    /// Rejected rows are skipped and cause exit code 1
+    Import {
+        /// Record type, or `contact` for contact history with the columns id, customer, date, direction, channel,
+        /// disposition, seconds, agent, outcome, note
+        kind: String,
+        /// The file.
+        #[command(flatten)]
+        asked: ImportArgs,
+    },
+    /// Export all records of one type to a re-importable .xlsx or .csv file
+    Export {
+        /// Record type, or `contact` for all customers' contact history
+        kind: String,
+        /// The file.
+        #[command(flatten)]
+        asked: ExportArgs,
+    },
+}
+
+/// Runs a verb of records.
+pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
+    match verb {
+        RecordVerb::Kinds => kinds(session),
+        RecordVerb::List {
+            kind,
+            customer,
+            after,
+            limit,
+        } => {
+            let list = Paged {
+                path: &format!("/v1/records/{}", segment(&kind)),
+                query: &[("customer", customer)],
+                cursor: "id",
+                after,
+                limit,
+            };
+            paged(session, list, &shape::RECORD)
+        }
+        RecordVerb::Show { kind, id } => {
+            let record: Value = session.client.get(&path_to(&kind, &id))?;
+            session.one(&shape::RECORD, &record)
+        }
+        RecordVerb::Set {
+            kind,
+            id,
+            version,
+            changes,
+        } => set(session, &path_to(&kind, &id), version, &changes),
+        RecordVerb::Delete { kind, id } => {
+            let path = path_to(&kind, &id);
+            session.client.send(Verb::Delete, &path, None::<&()>)?;
+            session.print("done\n")
+        }
+        RecordVerb::History { kind, id, at } => history(session, &path_to(&kind, &id), at),
+        RecordVerb::Import { kind, asked } => {
+            import::run(session, &kind_of_file(session, &kind)?, &asked)
+        }
+        RecordVerb::Export { kind, asked } => {
+            export::run(session, &kind_of_file(session, &kind)?, &asked)
+        }
+    }
+}
+
+/// A kind of record, or the contacts, which are imported and exported in the same way.
+fn kind_of_file(session: &Session, name: &str) -> Result<Kind, Failure> {
+    match Kind::of_contacts() {
+        contacts if contacts.name == name => Ok(contacts),
+        _ => kind_named(session, name),
+    }
+}
+
+fn path_to(kind: &str, id: &str) -> String {
+    format!("/v1/records/{}/{}", segment(kind), segment(id))
+}
+
+/// A kind of record, or [`CUSTOMER`], with its fields.
+pub fn kind_named(session: &Session, name: &str) -> Result<Kind, Failure> {
+    let kinds: Vec<Kind> = session.client.get("/v1/kinds")?;
+    if let Some(kind) = kinds.into_iter().find(|kind| kind.name == name) {
+        return Ok(kind);
+    }
+    // The exchange says which kinds there are.
+    let path = format!("/v1/records/{}?limit=1", segment(name));
+    session.client.get::<Value>(&path)?;
+    Ok(Kind {
+        name: name.to_owned(),
+        ..Kind::default()
+    })
+}
+
+fn kinds(session: &Session) -> Result<Exit, Failure> {
+    let kinds: Vec<Kind> = session.client.get("/v1/kinds")?;
+    if session.output == Output::Json {
+        let all = serde_json::to_value(kinds).unwrap_or(Value::Null);
+        return session.print(&crate::render::json(&all));
+    }
+    let rows = kinds.iter().filter(|kind| kind.name != CUSTOMER);
+    let rows = rows.map(|kind| {
+        let fields = kind.fields.iter().map(|field| match field.form.as_str() {
+            "text" => field.name.clone(),
+            form => format!("{} ({form})", field.name),
+        });
+        let fields: Vec<String> = fields.collect();
+        json!({"name": kind.name, "title": kind.title, "fields": fields.join(", ")})
+    });
+    let rows: Vec<Value> = rows.collect();
+    session.print(&crate::render::list(session.output, &shape::KIND, &rows))
+}
+
+/// Changes a record, or makes it if it is not there.
+fn set(
+    session: &Session,
+    path: &str,
+    version: Option<u64>,
+    changes: &[String],
+) -> Result<Exit, Failure> {
+    let mut patch = RecordPatch {
+        command: Some(command_id()),
+        version,
+        ..RecordPatch::default()
+    };
+    for change in changes {
+        let Some((key, text)) = change.split_once('=').filter(|(key, _)| !key.is_empty()) else {
+            return Err(Failure::Usage {
+                what: format!("invalid assignment \"{change}\""),
+                next: "use KEY=VALUE, such as price=499; KEY= clears a value".to_owned(),
+            });
+        };
+        let filled = Some(text.to_owned()).filter(|text| !text.is_empty());
+        match key {
+            "customer" => patch.customer = Some(text.to_owned()),
+            "client" => patch.client = Some(text.to_owned()),
+            field => drop(patch.fields.insert(field.to_owned(), filled)),
+        }
+    }
+    let changed = match version {
+        Some(0) => None,
+        _ => match session.client.send(Verb::Patch, path, Some(&patch)) {
+            Err(failure) if failure.exit() == Exit::NotFound && version.is_none() => None,
+            changed => Some(changed?),
+        },
+    };
+    let record = match changed {
+        Some(record) => record,
+        None => session.client.send(Verb::Put, path, Some(&made(patch)))?,
+    };
+    if let Ok(written) = serde_json::from_value::<Record>(record.clone()) {
+        tell_doubt(session, &written);
+    }
+    session.one(&shape::RECORD, &record)
+}
+
+/// Says if a record is probably not meant as it was written.
+fn tell_doubt(session: &Session, record: &Record) {
+    let Record {
+        kind,
+        customer,
+        fields,
+        ..
+    } = record;
+    let zone = match fields.contains_key("date") {
+        true => session.zone(),
+        false => TimeZone::UTC,
+    };
+    let today = jiff::Timestamp::now().to_zoned(zone).date().to_string();
+    if let Some(doubt) = record_doubt(kind, customer.as_deref(), fields, &today) {
+        eprintln!("saved with a warning: {}", clean(&doubt));
+    }
+}
+
+/// A new record, made from the given changes only.
+fn made(patch: RecordPatch) -> RecordWish {
+    let fields = patch.fields.into_iter();
+    RecordWish {
+        command: patch.command,
+        customer: patch.customer,
+        client: patch.client,
+        fields: fields
+            .filter_map(|(name, text)| Some((name, text?)))
+            .collect(),
+        version: Some(0),
+    }
+}
+
+/// Shows the history of the customer or record at `path`, or the version that held at a time.
+pub fn history(session: &Session, path: &str, at: Option<String>) -> Result<Exit, Failure> {
+    let at = at.map(|at| moment(&at, jiff::Timestamp::now()));
+    let is_one = at.is_some();
+    let path = with_query(&format!("{path}/history"), &[("at", at)]);
+    let versions: Vec<PastVersion> = session.client.get(&path)?;
+    if session.output == Output::Json {
+        let all = serde_json::to_value(versions).unwrap_or(Value::Null);
+        return session.print(&crate::render::json(&all));
+    }
+    let rows = versions.iter().map(|version| {
+        let merged = version.merged.iter();
+        let merged = merged.map(|id| format!("{id} was merged into this customer"));
+        let changes = merged.chain(version.changes.iter().map(difference));
+        let changes: Vec<String> = changes.collect();
+        let number = match &version.of {
+            Some(other) => json!(format!("{other} {}", version.version)),
+            None => json!(version.version),
+        };
+        let mut row = json!({
+            "version": number,
+            "from_at": version.from_at,
+            "until_at": version.until_at,
+            "by": version.by,
+            "changes": changes.join("; "),
+        });
+        if !is_one || session.output != Output::Table {
+            row["texts"] = json!(version.texts);
+            return row;
+        }
+        // Each text has a line of its own.
+        for (name, text) in &version.texts {
+            if row.get(name).is_none() {
+                row[name.as_str()] = json!(text);
+            }
+        }
+        row
+    });
+    let mut rows: Vec<Value> = rows.collect();
+    match rows.first() {
+        Some(version) if is_one => session.one(&shape::VERSION, version),
+        _ => {
+            session.localise(&shape::VERSION, &mut rows);
+            session.print(&crate::render::list(session.output, &shape::VERSION, &rows))
+        }
+    }
+}
+
+/// A change as people read it.
+fn difference(change: &PastChange) -> String {
+    let word = |text: &Option<String>| match text {
+        Some(text) => text.clone(),
+        None => "-".to_owned(),
+    };
+    let (before, since) = (word(&change.before), word(&change.since));
+    format!("{} {before} → {since}", change.name)
+}

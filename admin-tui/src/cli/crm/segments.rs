@@ -1,0 +1,279 @@
+//! `strowger segment …`: segments of customers, what customers are worth, and formulas that are tried before they are
+//! saved. Also the steps from a name to a sale, and what stands about one customer.
+
+use std::io::{self, IsTerminal};
+
+use clap::Subcommand;
+use serde_json::{Value, json};
+use strowger_api::{CustomerSegments, CustomerStanding, CustomerSteps, SegmentTry, Sorting};
+
+use super::customer::with_query;
+use crate::cli::Session;
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, shape};
+use crate::text;
+
+/// Verbs of segments.
+#[derive(Debug, Subcommand)]
+pub enum SegmentVerb {
+    /// List segments with customer counts and segmentation progress
+    List,
+    /// Show a segment
+    Show {
+        /// Segment name
+        name: String,
+    },
+    /// List computed customer values and their formulas
+    Values,
+    /// Count the customers matching a formula and explain the first matches, without saving
+    #[command(visible_alias = "count")]
+    Try {
+        /// Segment name or single-quoted formula, such as 'money > 500'
+        #[arg(value_name = "FORMULA")]
+        what: String,
+        /// Filter by client
+        #[arg(long, value_name = "NAME")]
+        client: Option<String>,
+        /// Number of matches to show, up to 100
+        #[arg(long, value_name = "N", default_value_t = 20)]
+        show: usize,
+    },
+}
+
+/// Runs a verb of segments.
+pub fn run(session: &Session, verb: SegmentVerb) -> Result<Exit, Failure> {
+    match verb {
+        SegmentVerb::List => list(session),
+        SegmentVerb::Show { name } => {
+            let all: Value = session.client.get("/v1/segments")?;
+            let segments = all["segments"].as_array();
+            let mut segments = segments.into_iter().flatten();
+            match segments.find(|one| one["name"] == name) {
+                Some(one) => session.one(&shape::CUSTOMER_SEGMENT, one),
+                None => Err(Failure::Usage {
+                    what: format!("unknown segment {name}"),
+                    next: "see `strowger segment list`".to_owned(),
+                }),
+            }
+        }
+        SegmentVerb::Values => {
+            let all: Value = session.client.get("/v1/segments")?;
+            let values = all["values"].as_array();
+            let values = values.map_or(&[][..], Vec::as_slice);
+            session.print(&render::list(
+                session.output,
+                &shape::CUSTOMER_VALUE,
+                values,
+            ))
+        }
+        SegmentVerb::Try { what, client, show } => try_out(session, &what, client, show),
+    }
+}
+
+fn list(session: &Session) -> Result<Exit, Failure> {
+    let all: Value = session.client.get("/v1/segments")?;
+    let segments = all["segments"].as_array();
+    let segments = segments.map_or(&[][..], Vec::as_slice);
+    let mut text = render::list(session.output, &shape::CUSTOMER_SEGMENT, segments);
+    let sorting = all.get("sorting").cloned().unwrap_or_default();
+    let sorting = serde_json::from_value::<Option<Sorting>>(sorting);
+    if session.output == Output::Table
+        && let Ok(Some(sorting)) = sorting
+    {
+        let customers = all["customers"].as_u64().unwrap_or_default();
+        text.push_str(&format!("\n{}\n", progress(&sorting, customers)));
+    }
+    session.print(&text)
+}
+
+/// How far the last look at all customers has come, such as `sorted 3,400,000 of 10,000,000`.
+fn progress(sorting: &Sorting, customers: u64) -> String {
+    let (looked, changed) = (grouped(sorting.looked), grouped(sorting.changed));
+    match sorting.state.as_str() {
+        "running" => format!("segmented {looked} of {}", grouped(customers)),
+        "waiting" => {
+            "segmentation with these rules starts in a few seconds; check again shortly".to_owned()
+        }
+        _ => format!("segmented all {looked} customers, {changed} changed"),
+    }
+}
+
+/// A number as people read it.
+fn grouped(number: u64) -> String {
+    let digits = number.to_string();
+    let mut out = String::new();
+    for (place, digit) in digits.chars().enumerate() {
+        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+            out.push(',');
+        }
+        out.push(digit);
+    }
+    out
+}
+
+fn try_out(
+    session: &Session,
+    what: &str,
+    client: Option<String>,
+    show: usize,
+) -> Result<Exit, Failure> {
+    let known: CustomerSegments = session.client.get("/v1/segments")?;
+    let is_name = known.segments.iter().any(|one| one.name == what);
+    let key = if is_name { "name" } else { "when" };
+    let mut sum = SegmentTry::default();
+    loop {
+        let left = show.saturating_sub(sum.customers.len());
+        let query = [
+            (key, Some(what.to_owned())),
+            ("client", client.clone()),
+            ("after", sum.cursor.take()),
+            ("show", Some(left.to_string())),
+        ];
+        let part: SegmentTry = session
+            .client
+            .get(&with_query("/v1/segments/try", &query))?;
+        sum.looked += part.looked;
+        sum.found += part.found;
+        sum.customers.extend(part.customers);
+        sum.cursor = part.cursor;
+        if sum.cursor.is_none() {
+            break;
+        }
+        if io::stderr().is_terminal() {
+            let (looked, found) = (grouped(sum.looked), grouped(sum.found));
+            eprintln!("{found} of {looked} so far …");
+        }
+    }
+    if session.output != Output::Table {
+        return session.one(&shape::SEGMENT_TRY, &json!(sum));
+    }
+    session.print(&tried(&sum))
+}
+
+/// The result of a trial: how many, then the first ones with the reason.
+fn tried(sum: &SegmentTry) -> String {
+    let (found, looked) = (grouped(sum.found), grouped(sum.looked));
+    let mut out = format!("{found} of {looked} customers\n");
+    for one in &sum.customers {
+        out.push_str(&format!(
+            "\n{}  {}\n",
+            text::clean(&one.id),
+            text::clean(&one.name)
+        ));
+        for line in &one.why {
+            out.push_str(&format!("  {}\n", text::clean(line)));
+        }
+    }
+    let shown = u64::try_from(sum.customers.len()).unwrap_or(u64::MAX);
+    let more = sum.found.saturating_sub(shown);
+    if more > 0 {
+        out.push_str(&format!("\n{} more: use --show\n", grouped(more)));
+    }
+    out
+}
+
+/// Shows the steps from a name to a sale.
+pub fn steps(session: &Session, client: Option<String>) -> Result<Exit, Failure> {
+    let path = with_query("/v1/steps", &[("client", client)]);
+    let steps: CustomerSteps = session.client.get(&path)?;
+    if session.output != Output::Table {
+        return session.one(&shape::CUSTOMER_STEPS, &json!(steps));
+    }
+    let missing = steps.missing.iter().take(3);
+    let missing =
+        missing.map(|one| format!("{} is missing for {}", one.title, grouped(one.customers)));
+    let known = steps.unconfirmed.iter().take(3);
+    let known = known.map(|one| format!("{} is stale for {}", one.title, grouped(one.customers)));
+    let missing: Vec<String> = missing.chain(known).collect();
+    let answers = format!(
+        "accepted {} times, declined {} times",
+        grouped(steps.taken),
+        grouped(steps.declined)
+    );
+    let lines = [
+        ("all customers", steps.customers, String::new()),
+        ("1 key fields complete", steps.effective, missing.join(", ")),
+        ("2 in a segment", steps.in_segments, String::new()),
+        ("3 with a value", steps.valued, String::new()),
+        ("4 with an offer", steps.with_offer, answers),
+    ];
+    let lines = lines.map(|(step, customers, remark)| {
+        let share = customers.saturating_mul(1_000).checked_div(steps.customers);
+        json!({ "step": step, "customers": customers, "share_permille": share, "remark": remark })
+    });
+    session.print(&render::list(Output::Table, &shape::CUSTOMER_STEP, &lines))
+}
+
+/// The standing of a customer, for people.
+pub fn standing(standing: &CustomerStanding) -> String {
+    let titles = standing.segments.iter().map(|one| one.title.clone());
+    let titles: Vec<String> = titles.collect();
+    let values = standing.values.iter();
+    let values = values.map(|one| format!("{} {}", one.title, one.value));
+    let values: Vec<String> = values.collect();
+    let missing = standing.missing.iter().map(|one| match one.ask.as_str() {
+        "" => one.title.clone(),
+        ask => format!("{} (ask: {ask})", one.title),
+    });
+    let missing: Vec<String> = missing.collect();
+    let known = standing.unconfirmed.iter();
+    let known = known.map(|one| one.title.clone());
+    let known: Vec<String> = known.collect();
+    let offer = standing.offer.as_ref().map(|offer| offer.text.as_str());
+    let words = |texts: &[String]| Some(texts.join(", ")).filter(|text| !text.is_empty());
+    let answered = standing.answered.as_ref();
+    let answered = answered.map(|one| format!("{}: {}", one.segment, one.result));
+    let shown = json!({
+        "missing": words(&missing),
+        "unconfirmed": words(&known),
+        "served_as": standing.tier,
+        "segments": words(&titles),
+        "values": words(&values),
+        "offer": offer,
+        "last_answer": answered,
+    });
+    render::one(Output::Table, &shape::STANDING, &shown)
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_api::Picked;
+
+    use super::*;
+
+    #[test]
+    fn progress_is_told_in_numbers_that_people_read() {
+        for (state, wanted) in [
+            ("running", "segmented 3,400,000 of 10,000,000"),
+            ("ended", "segmented all 3,400,000 customers, 12 changed"),
+        ] {
+            let sorting = Sorting {
+                state: state.to_owned(),
+                looked: 3_400_000,
+                changed: 12,
+                ..Sorting::default()
+            };
+            assert_eq!(progress(&sorting, 10_000_000), wanted);
+        }
+        let numbers = [0, 999, 1_000, 12_345_678].map(grouped);
+        assert_eq!(numbers, ["0", "999", "1,000", "12,345,678"]);
+    }
+
+    #[test]
+    fn a_trial_says_how_many_and_why() {
+        let sum = SegmentTry {
+            looked: 2_000,
+            found: 1,
+            customers: vec![Picked {
+                id: "C1".to_owned(),
+                name: "Ann".to_owned(),
+                why: vec!["money 998 > 500: yes".to_owned()],
+            }],
+            cursor: None,
+        };
+        let text = "1 of 2,000 customers\n\nC1  Ann\n  money 998 > 500: yes\n";
+        assert_eq!(tried(&sum), text);
+        let many = SegmentTry { found: 28, ..sum };
+        assert!(tried(&many).ends_with("\n27 more: use --show\n"));
+    }
+}

@@ -1,0 +1,145 @@
+//! `strowger faq …`: the usual questions of the site, and how often agents open their answers.
+
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use strowger_api::Faq;
+
+use crate::cli::Session;
+use crate::cli::crm::customer::with_query;
+use crate::cli::crm::export::{ExportArgs, told};
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::render::{self, shape};
+use crate::sheet::{Column, Kind, Layout, Sheet};
+
+/// The columns of the file: the same that the site reads, and the count.
+const COLUMNS: [(&str, u8, Kind); 4] = [
+    ("question", 40, Kind::Lines),
+    ("answer", 60, Kind::Lines),
+    ("keywords", 30, Kind::Lines),
+    ("opened", 10, Kind::Number),
+];
+
+/// Verbs of usual questions.
+#[derive(Debug, clap::Subcommand)]
+pub enum FaqVerb {
+    /// List FAQ entries with view counts, or search them by relevance
+    List {
+        /// Search terms
+        words: Vec<String>,
+    },
+    /// Export the FAQ to a CSV file that `[[faq]]` can load
+    Export {
+        /// Output file; overwritten if it exists
+        #[arg(value_name = "FILE.csv")]
+        file: PathBuf,
+    },
+}
+
+/// Runs a verb of usual questions.
+pub fn run(session: &Session, verb: FaqVerb, client: Option<String>) -> Result<Exit, Failure> {
+    match verb {
+        FaqVerb::List { words } => {
+            let found = match words.is_empty() {
+                true => all(session, client.as_ref())?,
+                false => {
+                    let query = [("q", Some(words.join(" "))), ("client", client)];
+                    session.client.get(&with_query("/v1/faq", &query))?
+                }
+            };
+            let rows: Vec<Value> = found.iter().map(|one| json!(one)).collect();
+            session.print(&render::list(session.output, &shape::FAQ, &rows))
+        }
+        FaqVerb::Export { file } => export(session, file, client.as_ref()),
+    }
+}
+
+/// All questions of the site, in its order.
+fn all(session: &Session, client: Option<&String>) -> Result<Vec<Faq>, Failure> {
+    let mut all: Vec<Faq> = Vec::new();
+    loop {
+        let query = [
+            ("client", client.cloned()),
+            ("skip", Some(all.len().to_string())),
+            ("limit", Some(limits::RECORDS_PAGE.to_string())),
+        ];
+        let page: Vec<Faq> = session.client.get(&with_query("/v1/faq", &query))?;
+        // An older node leaves none out, and would answer the same for ever.
+        let is_again = !all.is_empty() && page.first() == all.first();
+        if page.is_empty() || is_again {
+            return Ok(all);
+        }
+        all.extend(page);
+    }
+}
+
+/// A question as a row of the file.
+fn row(one: &Faq) -> Value {
+    json!({
+        "question": one.question,
+        "answer": one.answer,
+        "keywords": one.keywords.join(", "),
+        "opened": one.opened,
+    })
+}
+
+fn export(session: &Session, file: PathBuf, client: Option<&String>) -> Result<Exit, Failure> {
+    check(&file)?;
+    let mut all = all(session, client)?;
+    // A file has one owner: loading a mixed one would share every client's entries.
+    if all.windows(2).any(|pair| pair[0].client != pair[1].client) {
+        all.retain(|entry| entry.client.is_none());
+        eprintln!("exporting only the shared entries; use --client for a client's");
+    }
+    let zone = session.zone();
+    let columns = COLUMNS.map(|(name, width, kind)| Column {
+        heading: name.to_owned(),
+        width,
+        field: name.to_owned(),
+        kind,
+    });
+    let layout = Layout {
+        name: "Questions".to_owned(),
+        columns: columns.into(),
+    };
+    let mut sheet = Sheet::of(&file, None, &zone, layout)?;
+    for one in &all {
+        sheet.add(&row(one))?;
+    }
+    sheet.finish()?;
+    let count = u64::try_from(all.len()).unwrap_or(u64::MAX);
+    let asked = ExportArgs {
+        file,
+        separator: None,
+    };
+    told(session, &asked, count, &zone)
+}
+
+/// Refuses a workbook: the site reads a text.
+fn check(file: &Path) -> Result<(), Failure> {
+    let ending = file.extension().and_then(|ending| ending.to_str());
+    if ending.is_some_and(|ending| ending.eq_ignore_ascii_case("csv")) {
+        return Ok(());
+    }
+    Err(Failure::Usage {
+        what: format!(
+            "unsupported file type {}: the FAQ format is CSV",
+            file.display()
+        ),
+        next: "use a file name such as faq.csv".to_owned(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_workbook_is_refused_since_the_site_reads_none() {
+        assert!(check(Path::new("faq.CSV")).is_ok());
+        for wrong in ["faq.xlsx", "faq", "csv"] {
+            assert!(check(Path::new(wrong)).is_err(), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,3 @@
+//! The agent desktop.
+
+pub mod faq;

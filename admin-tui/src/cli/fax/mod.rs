@@ -1,0 +1,125 @@
+//! `strowger fax …`: sending, listing and downloading faxes.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Subcommand;
+use serde_json::Value;
+use strowger_api::{FAX_FILE_BYTES_MAX, Fax};
+
+use super::crm::customer::with_query;
+use super::listing::{self, Paged};
+use super::{Session, recording};
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::render::shape;
+
+const PATH: &str = "/v1/faxes";
+/// A node converts the document before it responds, within 30 s.
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Verbs of fax.
+#[derive(Debug, Subcommand)]
+pub enum FaxVerb {
+    /// Send a PDF or TIFF file
+    Send {
+        /// External number or extension
+        number: String,
+        /// The document
+        file: PathBuf,
+        /// Fax line; optional if there is only one
+        #[arg(long, value_name = "NAME")]
+        line: Option<String>,
+        /// Wait for the result, and exit with 1 unless it was sent
+        #[arg(long)]
+        wait: bool,
+    },
+    /// List sent and received faxes, newest first
+    List {
+        /// Continue after this fax
+        #[arg(long, value_name = "ID")]
+        after: Option<String>,
+        /// Maximum number of rows
+        #[arg(long, value_name = "N")]
+        limit: Option<usize>,
+    },
+    /// Show a fax
+    Show {
+        /// Fax ID
+        id: String,
+    },
+    /// Download a fax as PDF
+    Save {
+        /// Fax ID
+        id: String,
+        /// Output file
+        file: PathBuf,
+    },
+}
+
+/// Runs a verb of fax.
+pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
+    match verb {
+        FaxVerb::Send {
+            number,
+            file,
+            line,
+            wait,
+        } => {
+            let path = with_query(PATH, &[("to", Some(number)), ("line", line)]);
+            let mut fax: Value = session
+                .client
+                .beside(UPLOAD_TIMEOUT)?
+                .upload(&path, &read(&file)?)?;
+            while wait && (fax["state"] == "queued" || fax["state"] == "sending") {
+                std::thread::sleep(POLL_INTERVAL);
+                fax = session.client.get(&format!(
+                    "{PATH}/{}",
+                    fax["id"].as_str().unwrap_or_default()
+                ))?;
+            }
+            let printed = session.one(&shape::FAX, &fax)?;
+            Ok(if fax["state"] == "failed" || fax["state"] == "unknown" {
+                Exit::Refused
+            } else {
+                printed
+            })
+        }
+        FaxVerb::List { after, limit } => listing::paged(
+            session,
+            Paged {
+                path: PATH,
+                query: &[],
+                cursor: "id",
+                after,
+                limit,
+            },
+            &shape::FAX,
+        ),
+        FaxVerb::Show { id } => session.show(PATH, &id, &shape::FAX),
+        FaxVerb::Save { id, file } => {
+            let fax: Fax = session.client.get(&format!("{PATH}/{}", segment(&id)))?;
+            recording::write_sound(session, &fax.pdf, &file)
+        }
+    }
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, Failure> {
+    let mut bytes = Vec::new();
+    let what = match File::open(path).and_then(|file| {
+        file.take(FAX_FILE_BYTES_MAX as u64 + 1)
+            .read_to_end(&mut bytes)
+    }) {
+        Ok(..=FAX_FILE_BYTES_MAX) => return Ok(bytes),
+        Ok(_) => format!("{} is too large", path.display()),
+        Err(error) => format!("cannot read {}: {error}", path.display()),
+    };
+    let next = format!(
+        "give the number, then a PDF or TIFF file of at most {} MB",
+        FAX_FILE_BYTES_MAX >> 20
+    );
+    Err(Failure::Usage { what, next })
+}

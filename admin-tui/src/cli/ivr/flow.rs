@@ -1,0 +1,97 @@
+//! `strowger flow …` and `strowger look-up test`: IVR and data dip tests.
+
+use clap::Subcommand;
+use serde_json::Value;
+
+use crate::cli::Session;
+use crate::cli::pbx::route::at_time;
+use crate::cli::site::edit::ObjectVerb;
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::render::shape;
+
+/// Verbs of menus and flows.
+#[derive(Debug, Subcommand)]
+pub enum FlowVerb {
+    /// Simulate an IVR call and show its prompts and destination
+    Test {
+        /// IVR menu or flow; use menu:NAME or flow:NAME if the name is ambiguous
+        name: String,
+        /// DTMF digits to send, with a comma for each pause, such as 1,2
+        #[arg(long, default_value = "")]
+        keys: String,
+        /// Call time in the tenant's time zone, such as 2026-12-24T18:00; defaults to now
+        #[arg(long, value_name = "TIME")]
+        at: Option<String>,
+        /// Caller ID, for flows that look it up
+        #[arg(long, value_name = "NUMBER")]
+        from: Option<String>,
+        /// Simulate silence at recording steps
+        #[arg(long)]
+        silent: bool,
+        /// Simulated result of bot steps: completed (default), failed, or a handover destination
+        #[arg(long, value_name = "RESULT")]
+        bot: Option<String>,
+        /// Variable that the simulated bot sets; repeatable
+        #[arg(long, value_name = "NAME=VALUE")]
+        bot_data: Vec<String>,
+    },
+    #[command(flatten)]
+    Edit(ObjectVerb),
+}
+
+/// Verbs of places where flows look something up.
+#[derive(Debug, Subcommand)]
+pub enum LookUpVerb {
+    /// Run a lookup and show the result an IVR flow would receive
+    Test {
+        /// Lookup name
+        name: String,
+        /// Lookup key, such as an order number
+        key: String,
+    },
+}
+
+/// Shows what a caller hears in a menu or flow.
+pub fn flow(session: &Session, verb: FlowVerb) -> Result<Exit, Failure> {
+    let (name, keys, at, from, silent, bot, bot_data) = match verb {
+        FlowVerb::Test {
+            name,
+            keys,
+            at,
+            from,
+            silent,
+            bot,
+            bot_data,
+        } => (name, keys, at, from, silent, bot, bot_data),
+        FlowVerb::Edit(verb) => return crate::cli::site::edit::run_in(session, "menu", verb),
+    };
+    let mut path = format!("/v1/flow?name={}&keys={}", segment(&name), segment(&keys));
+    if let Some(from) = from {
+        path.push_str(&format!("&from={}", segment(&from)));
+    }
+    if let Some(bot) = bot {
+        path.push_str(&format!("&bot={}", segment(&bot)));
+    }
+    if !bot_data.is_empty() {
+        path.push_str(&format!("&bot_data={}", segment(&bot_data.join(","))));
+    }
+    if silent {
+        path.push_str("&silent=true");
+    }
+    let walked = session.client.get(&at_time(path, at))?;
+    session.one(&shape::FLOW_TEST, &walked)
+}
+
+/// Looks a key up. The exit code says what came of it, for scripts.
+pub fn look_up(session: &Session, verb: &LookUpVerb) -> Result<Exit, Failure> {
+    let LookUpVerb::Test { name, key } = verb;
+    let path = format!("/v1/look-up?name={}&key={}", segment(name), segment(key));
+    let tested: Value = session.client.get(&path)?;
+    session.one(&shape::LOOK_UP_TEST, &tested)?;
+    Ok(match tested.get("outcome").and_then(Value::as_str) {
+        Some("no_answer") => Exit::Unreachable,
+        Some("unknown") => Exit::NotFound,
+        _ => Exit::Done,
+    })
+}

@@ -1,0 +1,4 @@
+//! IVR flows, data dips and TTS.
+
+pub mod flow;
+pub mod tts;

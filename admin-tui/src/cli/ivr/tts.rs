@@ -1,0 +1,65 @@
+//! `strowger say …`: a text as callers would hear it.
+
+use std::path::{Path, PathBuf};
+
+use strowger_api::SayWish;
+
+use crate::cli::Session;
+use crate::cli::crm::customer::with_query;
+use crate::error::{Exit, Failure};
+
+/// The file unless another one is named.
+const FILE: &str = "say.wav";
+
+/// A text, and where it is to be heard.
+#[derive(Debug, clap::Args)]
+pub struct SayArgs {
+    /// Text to speak
+    pub text: String,
+    /// TTS voice, such as en-gb; defaults to the site's voice
+    #[arg(long, value_name = "VOICE")]
+    pub voice: Option<String>,
+    /// Output WAV file (default say.wav, unless --at is used); overwritten if it exists
+    #[arg(long, value_name = "FILE")]
+    pub out: Option<PathBuf>,
+    /// Ring this extension and play the speech
+    #[arg(long, value_name = "EXTENSION")]
+    pub at: Option<String>,
+}
+
+/// Has a text spoken.
+pub fn run(session: &Session, wanted: SayArgs) -> Result<Exit, Failure> {
+    let SayArgs {
+        text,
+        voice,
+        out,
+        at,
+    } = wanted;
+    let file = match (out, &at) {
+        (None, None) => Some(PathBuf::from(FILE)),
+        (out, _) => out,
+    };
+    if let Some(file) = file {
+        let query = [("text", Some(text.clone())), ("voice", voice.clone())];
+        save(session, &with_query("/v1/say", &query), &file)?;
+    }
+    if let Some(at) = at {
+        session
+            .client
+            .post("/v1/say", &SayWish { text, voice, at })?;
+        session.print("done\n")?;
+    }
+    Ok(Exit::Done)
+}
+
+/// Writes the sound at `path` into a file, which keeps what it has if there is no sound.
+fn save(session: &Session, path: &str, file: &Path) -> Result<Exit, Failure> {
+    let mut sound = Vec::new();
+    session.client.download(path, &mut sound)?;
+    std::fs::write(file, &sound).map_err(|error| Failure::Unwritten {
+        what: file.display().to_string(),
+        why: error.to_string(),
+        next: "choose a writable directory".to_owned(),
+    })?;
+    session.print(&format!("{}\n", file.display()))
+}

@@ -1,0 +1,73 @@
+//! `strowger explain CODE`: the manual's page for an error or alarm. It needs no cluster.
+
+use serde_json::json;
+use strowger_api::Problem;
+
+use crate::cli::print;
+use crate::error::{Exit, Failure};
+use crate::render::Output;
+
+/// The pages, separated by NUL.
+const PAGES: &str = include_str!(concat!(env!("OUT_DIR"), "/errors.txt"));
+
+/// Prints the page of `code`, which may lack its prefix and leading zeros.
+pub fn run(output: Output, code: &str) -> Result<Exit, Failure> {
+    let (code, title, text) = page(code).ok_or_else(|| Failure::Answered {
+        exit: Exit::NotFound,
+        status: None,
+        problem: Problem {
+            code: "SW0602".to_owned(),
+            what: format!("unknown error code {code}"),
+            place: None,
+            next: Some(
+                "use a code such as SW0605; for site file keys, use `strowger site explain`"
+                    .to_owned(),
+            ),
+        },
+    })?;
+    print(&match output {
+        Output::Json => format!("{}\n", json!({"code": code, "title": title, "text": text})),
+        Output::Table | Output::Csv => format!("{code}: {title}\n\n{text}\n"),
+    })
+}
+
+/// Code, title and plain text.
+fn page(code: &str) -> Option<(String, &'static str, String)> {
+    let code = format!(
+        "SW{:0>4}",
+        code.to_ascii_uppercase().trim_start_matches("SW")
+    );
+    let page = PAGES
+        .split('\0')
+        .find_map(|page| page.strip_prefix(&format!("# {code}: ")))?;
+    let (title, mut rest) = page.split_once('\n')?;
+    let mut text = String::new();
+    while let Some((before, after)) = rest.split_once("](") {
+        let ((before, label), (target, after)) = (before.rsplit_once('[')?, after.split_once(')')?);
+        text.extend([before, label]);
+        text.extend(
+            target
+                .strip_prefix("../")
+                .map(|path| format!(" (docs/{path})")),
+        );
+        rest = after;
+    }
+    Some((code, title, (text + rest).trim().replace("**", "")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_page_is_found_and_rendered() {
+        for source in PAGES.split('\0') {
+            let (_, _, text) = page(&source[2..8]).expect(source);
+            assert!(!text.is_empty() && !text.contains("]("), "{text}");
+        }
+        let (code, title, text) = page("sw605").expect("a page");
+        assert_eq!((code.as_str(), title), ("SW0605", "No quorum"));
+        assert!(text.contains("emergency calls (docs/operators/emergency-calls.md)"));
+        assert_eq!(page("ring_s"), None);
+    }
+}

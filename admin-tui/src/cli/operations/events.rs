@@ -1,0 +1,164 @@
+//! `strowger events`: follows the event stream until it is interrupted, even if the node changes.
+//! After a lost connection it continues from the last cursor, so no event is missing.
+
+use jiff::tz::TimeZone;
+use serde_json::Value;
+use strowger_api::Event;
+
+use crate::cli::Session;
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, shape};
+use crate::stream::{Delivery, EventStream};
+use crate::{limits, text};
+
+/// Prints events until `limit` is reached, the user interrupts, or no node answers.
+pub fn run(session: &Session, from: &str, limit: Option<u64>) -> Result<Exit, Failure> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(|error| Failure::Terminal {
+            why: format!("cannot start the async runtime: {error}"),
+        })?;
+    // People read times by the site's clock, programs in UTC.
+    let zone = match session.output {
+        Output::Table => session.zone(),
+        Output::Json | Output::Csv => TimeZone::UTC,
+    };
+    runtime.block_on(follow(session, from, limit, &zone))
+}
+
+async fn follow(
+    session: &Session,
+    from: &str,
+    limit: Option<u64>,
+    zone: &TimeZone,
+) -> Result<Exit, Failure> {
+    let mut cursor = from.to_owned();
+    let mut left = limit.unwrap_or(u64::MAX);
+    let mut first = 0;
+    if session.output == Output::Csv {
+        session.print("cursor,at,type,entity,fields\n")?;
+    }
+    while left > 0 {
+        let (node, mut stream) = open_any(session, first, &cursor).await?;
+        // Try the next node: the one whose stream ended may lag behind or be about to stop.
+        first = node + 1;
+        let before = left;
+        while left > 0 {
+            match stream.next().await {
+                Delivery::Event(event, value) => {
+                    cursor.clone_from(&event.cursor);
+                    session.print(&line(session.output, zone, &event, &value))?;
+                    left -= 1;
+                }
+                Delivery::Refused(failure) => return Err(failure),
+                Delivery::Ended(_) => break,
+            }
+        }
+        if left == before {
+            tokio::time::sleep(limits::STREAM_RETRY).await;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+/// Opens the stream on the first node that accepts it, trying all nodes three times from `first`
+/// on. Also returns the index of that node.
+async fn open_any(
+    session: &Session,
+    first: usize,
+    cursor: &str,
+) -> Result<(usize, EventStream), Failure> {
+    let access = session.client.access();
+    let nodes = session.client.nodes();
+    let mut tried = Vec::new();
+    for round in 0..3 {
+        if round > 0 {
+            tokio::time::sleep(limits::STREAM_RETRY).await;
+        }
+        tried.clear();
+        for step in 0..nodes.len() {
+            let node = (first + step) % nodes.len();
+            match EventStream::open(access, &nodes[node], cursor).await {
+                Ok(stream) => return Ok((node, stream)),
+                Err(Failure::NoNode { tried: why }) => tried.push(why),
+                Err(failure) if failure.exit() == Exit::Unreachable => {
+                    tried.push(failure.to_string());
+                }
+                Err(failure) => return Err(failure),
+            }
+        }
+    }
+    Err(Failure::NoNode {
+        tried: tried.join(", "),
+    })
+}
+
+fn line(output: Output, zone: &TimeZone, event: &Event, value: &Value) -> String {
+    let mut further = Value::Object(event.fields.clone());
+    match output {
+        Output::Json => render::json_line(value),
+        Output::Table => {
+            let time = text::local(&event.at, zone);
+            render::localise(&mut further, zone);
+            let kind = text::fit(&text::clean(&event.kind), 20);
+            let entity = text::clean(&event.entity);
+            let fields = fields(&further);
+            format!("{time}  {kind}  {entity}  {fields}")
+                .trim_end()
+                .to_owned()
+                + "\n"
+        }
+        Output::Csv => {
+            let mut row = value.clone();
+            if let Some(object) = row.as_object_mut() {
+                object.insert("fields".to_owned(), Value::String(fields(&further)));
+            }
+            let csv = render::list(Output::Csv, &shape::EVENT, &[row]);
+            csv.lines()
+                .skip(1)
+                .map(|line| format!("{line}\n"))
+                .collect()
+        }
+    }
+}
+
+/// The remaining fields as `name=value`.
+fn fields(further: &Value) -> String {
+    let word = |value: &Value| match value {
+        Value::String(word) => word.clone(),
+        other => other.to_string(),
+    };
+    let fields = further.as_object().into_iter().flatten();
+    let pairs = fields.map(|(name, value)| format!("{name}={}", word(value)));
+    text::clean(&pairs.collect::<Vec<_>>().join(" ")).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_event_is_one_line_in_each_form() {
+        let value = serde_json::json!({"cursor": "9.1", "at": "2026-11-22T01:00:00.250Z",
+            "type": "agent.state", "entity": "a1", "state": "ready", "note": "x\ny"});
+        let event: Event = serde_json::from_value(value.clone()).expect("an event");
+        let line = |output, zone| {
+            let zone = TimeZone::get(zone).expect("a zone");
+            line(output, &zone, &event, &value)
+        };
+        let rest = "  agent.state           a1  note=x\\u{a}y state=ready\n";
+        for (zone, time) in [
+            ("UTC", "2026-11-22 01:00:00Z"),
+            ("Asia/Shanghai", "2026-11-22 09:00:00+08"),
+        ] {
+            assert_eq!(line(Output::Table, zone), format!("{time}{rest}"));
+        }
+        assert_eq!(
+            line(Output::Csv, "UTC"),
+            "9.1,2026-11-22T01:00:00.250Z,agent.state,a1,note=x\\u{a}y state=ready\n"
+        );
+        let json: Value = serde_json::from_str(&line(Output::Json, "UTC")).expect("valid JSON");
+        assert_eq!(json, value);
+    }
+}

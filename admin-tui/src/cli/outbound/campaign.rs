@@ -1,0 +1,166 @@
+//! `strowger campaign …`: lists of calls that agents make, with their figures, and a trial of their rules.
+
+use clap::Subcommand;
+use serde_json::{Value, json};
+use strowger_api::{CampaignPerson, CampaignTrial};
+
+use crate::cli::Session;
+use crate::cli::crm::customer::with_query;
+use crate::cli::listing::{self, AnyList};
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, shape};
+
+/// People whom a trial names unless more are wanted.
+const NAMED: usize = 20;
+
+/// Verbs of campaigns.
+#[derive(Debug, Subcommand)]
+pub enum CampaignVerb {
+    /// List campaigns with their statistics
+    List(AnyList),
+    /// Show a campaign
+    Show {
+        /// Campaign name
+        name: String,
+    },
+    /// Preview which customers match the campaign's rule and why, without dialling
+    #[command(visible_alias = "preview")]
+    Try {
+        /// Campaign name
+        name: String,
+        /// Maximum customers to list (default 20)
+        #[arg(long, value_name = "N")]
+        limit: Option<usize>,
+    },
+    /// Report a predictive campaign's abandon rate per 30-day period
+    Compliance {
+        /// Campaign name
+        name: String,
+        /// One row per day
+        #[arg(long)]
+        daily: bool,
+    },
+    /// Show conversions, the A/B test, survey answers, delivery and AMD results
+    Results {
+        /// Campaign name
+        name: String,
+    },
+    /// Pause a campaign; active calls continue
+    Pause {
+        /// Campaign name
+        name: String,
+    },
+    /// Resume a campaign
+    Resume {
+        /// Campaign name
+        name: String,
+    },
+}
+
+/// Runs a verb of campaigns.
+pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
+    match verb {
+        CampaignVerb::List(asked) => {
+            listing::any(session, ("/v1/campaigns", &shape::CAMPAIGN), &asked)
+        }
+        CampaignVerb::Show { name } => {
+            let campaign: Value = session.client.get(&path(&name))?;
+            show(session, campaign)
+        }
+        CampaignVerb::Try { name, limit } => trial(session, &name, limit.unwrap_or(NAMED)),
+        CampaignVerb::Compliance { name, daily } => session.list(
+            &format!("{}/compliance?daily={daily}", path(&name)),
+            &shape::COMPLIANCE,
+        ),
+        CampaignVerb::Results { name } => {
+            let campaign: strowger_api::Campaign = session.client.get(&path(&name))?;
+            super::campaign_results::print(session, &campaign)
+        }
+        CampaignVerb::Pause { name } => turn(session, &name, "pause"),
+        CampaignVerb::Resume { name } => turn(session, &name, "resume"),
+    }
+}
+
+fn path(name: &str) -> String {
+    format!("/v1/campaigns/{}", segment(name))
+}
+
+fn turn(session: &Session, name: &str, word: &str) -> Result<Exit, Failure> {
+    let path = format!("{}/{word}", path(name));
+    let campaign = session.client.post(&path, &json!({}))?;
+    show(session, campaign)
+}
+
+fn show(session: &Session, mut campaign: Value) -> Result<Exit, Failure> {
+    if let Some(fields) = campaign
+        .as_object_mut()
+        .filter(|_| session.output != Output::Json)
+    {
+        fields.retain(|name, _| name != "results");
+    }
+    // In a table, each nested field gets a line of its own.
+    for (field, prefix) in [("round", "rule_"), ("dialer", "")] {
+        if session.output == Output::Table
+            && let Some(fields) = campaign.as_object_mut()
+            && let Some(Value::Object(nested)) = fields.remove(field)
+        {
+            fields.extend(
+                nested
+                    .into_iter()
+                    .map(|(name, value)| (format!("{prefix}{name}"), value)),
+            );
+        }
+    }
+    session.one(&shape::CAMPAIGN, &campaign)
+}
+
+/// Goes through all customers, however many requests that takes. The first people are named.
+fn trial(session: &Session, name: &str, limit: usize) -> Result<Exit, Failure> {
+    let mut all = CampaignTrial::default();
+    loop {
+        let wanted = limit.saturating_sub(all.people.len()).to_string();
+        let query = [("after", all.next.take()), ("limit", Some(wanted))];
+        let path = with_query(&format!("{}/try", path(name)), &query);
+        let part: CampaignTrial = session.client.get(&path)?;
+        all.customers += part.customers;
+        all.found += part.found;
+        all.callable += part.callable;
+        all.people.extend(part.people);
+        all.next = part.next;
+        if all.next.is_none() {
+            break;
+        }
+        if session.output == Output::Table {
+            eprintln!("{} customers scanned", all.customers);
+        }
+    }
+    if session.output != Output::Table {
+        let all = serde_json::to_value(all).unwrap_or(Value::Null);
+        return session.one(&shape::CAMPAIGN_TRIAL, &all);
+    }
+    let (customers, found, callable) = (all.customers, all.found, all.callable);
+    session.print(&format!(
+        "{found} of {customers} customers match, {callable} would be called\n\n"
+    ))?;
+    let people: Vec<Value> = all.people.iter().map(person).collect();
+    let mut text = render::list(session.output, &shape::CAMPAIGN_PERSON, &people);
+    let more = found.saturating_sub(u64::try_from(people.len()).unwrap_or(u64::MAX));
+    if more > 0 {
+        text.push_str(&format!("{more} more: use --limit\n"));
+    }
+    session.print(&text)
+}
+
+fn person(person: &CampaignPerson) -> Value {
+    // Their depth is lost in one line.
+    let why = person.why.iter().map(|line| line.trim_start());
+    let why: Vec<&str> = why.collect();
+    json!({
+        "customer": person.customer,
+        "name": person.name,
+        "number": person.number,
+        "hindrance": person.hindrance,
+        "why": why.join("; "),
+    })
+}

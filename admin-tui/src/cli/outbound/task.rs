@@ -1,0 +1,483 @@
+//! `strowger task …` and `strowger optout …`: the calls that agents have to make, what was done for them, and the
+//! numbers that nobody may dial for campaigns.
+
+use std::path::{Path, PathBuf};
+
+use clap::Subcommand;
+use jiff::tz::TimeZone;
+use serde_json::{Value, json};
+use strowger_api::{Action, Campaign, OptOutWish, Task, TaskPage, TaskWish};
+
+use super::{dnc_import, task_import};
+use crate::cli::Session;
+use crate::cli::crm::customer::with_query;
+use crate::cli::listing::{Paged, paged, tell_of_cut};
+use crate::cli::table::{NotationArgs, TableArgs};
+use crate::client::{Verb, segment};
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, shape};
+use crate::sheet::{Column, Kind as Form, Layout, Sheet};
+use crate::{limits, text};
+
+/// Verbs of tasks.
+#[derive(Debug, Subcommand)]
+pub enum TaskVerb {
+    /// List tasks, newest first
+    List(Selection),
+    /// Dial an agent's next task: ring the agent, then call the customer
+    Next {
+        /// Agent ID
+        agent: String,
+        /// Only from this campaign
+        #[arg(long, value_name = "NAME")]
+        campaign: Option<String>,
+        /// Wait until the agent dials (DTMF 1, or Space on the desktop) or skips (hangs up)
+        #[arg(long)]
+        preview: bool,
+    },
+    /// Show a task with its call attempts and recordings
+    Show {
+        /// Task ID
+        id: String,
+    },
+    /// Add a task to a campaign's call list
+    Add(AddArgs),
+    /// Report a conversion that happened outside the call
+    Convert {
+        /// Task ID
+        id: String,
+        /// Withdraw the report
+        #[arg(long)]
+        undo: bool,
+    },
+    /// Cancel a task, keeping its history
+    #[command(visible_alias = "cancel")]
+    Drop {
+        /// Task ID
+        id: String,
+        /// Reason
+        #[arg(long, value_name = "TEXT")]
+        why: Option<String>,
+    },
+    /// Import a call list: plain phone numbers, or the columns `number` or `customer` and optionally `due`, `agent`
+    /// and `why`, and an agentless campaign's variables. Rejected rows are skipped and cause exit code 1
+    Import {
+        /// Campaign name
+        campaign: String,
+        #[command(flatten)]
+        table: TableArgs,
+        #[command(flatten)]
+        notation: NotationArgs,
+    },
+    /// Export call attempts with number, agent, time and consent to .xlsx or .csv. With --number or --customer,
+    /// also lists recordings, as evidence for a complaint
+    Export {
+        /// Output file; overwritten if it exists
+        file: PathBuf,
+        /// The tasks.
+        #[command(flatten)]
+        wanted: Selection,
+    },
+}
+
+/// Selects tasks.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Selection {
+    /// Filter by campaign
+    #[arg(required_unless_present_any = ["customer", "number"])]
+    pub campaign: Option<String>,
+    /// Filter by state: due, dialling, again, done or never
+    #[arg(long, value_name = "STATE", value_parser = ["due", "dialling", "again", "done", "never"])]
+    pub state: Option<String>,
+    /// Filter by customer
+    #[arg(long, value_name = "ID")]
+    pub customer: Option<String>,
+    /// Filter by phone number
+    #[arg(long, value_name = "NUMBER")]
+    pub number: Option<String>,
+    /// Maximum rows (default 100; unlimited for exports)
+    #[arg(long, value_name = "N")]
+    pub limit: Option<usize>,
+}
+
+/// A task to be made.
+#[derive(Debug, clap::Args)]
+pub struct AddArgs {
+    /// Campaign name
+    pub campaign: String,
+    /// Customer to call
+    #[arg(long, value_name = "ID", required_unless_present_any = ["number", "set"])]
+    pub customer: Option<String>,
+    /// Number to call; defaults to the customer's primary number
+    #[arg(long, value_name = "NUMBER")]
+    pub number: Option<String>,
+    /// Earliest call time, such as "2026-11-22 09:00"
+    #[arg(long, value_name = "TIME")]
+    pub due: Option<String>,
+    /// Agent who promised the call
+    #[arg(long, value_name = "ID")]
+    pub agent: Option<String>,
+    /// Reason for the call, shown to the agent
+    #[arg(long, value_name = "TEXT")]
+    pub why: Option<String>,
+    /// Variable of an agentless campaign, such as `appointment` or `email`; repeatable
+    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
+    pub set: Vec<(String, String)>,
+}
+
+fn variable(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+/// Verbs of numbers that nobody may dial for campaigns.
+#[derive(Debug, Subcommand)]
+pub enum OptOutVerb {
+    /// List numbers on the DNC list
+    List {
+        /// Filter by phone number
+        #[arg(long, value_name = "NUMBER")]
+        number: Option<String>,
+        /// Start after this number
+        #[arg(long, value_name = "NUMBER")]
+        after: Option<String>,
+        /// Maximum rows (default 100)
+        #[arg(long, value_name = "N")]
+        limit: Option<usize>,
+    },
+    /// Add numbers to the DNC list, excluding them from campaigns
+    Add {
+        /// Phone numbers
+        #[arg(required = true)]
+        numbers: Vec<String>,
+        /// Reason
+        #[arg(long, value_name = "TEXT")]
+        why: Option<String>,
+    },
+    /// Remove a number from the DNC list
+    Remove {
+        /// Phone number
+        number: String,
+    },
+    /// Import every phone number in a file; exits with 1 if any row is rejected
+    Import {
+        #[command(flatten)]
+        table: TableArgs,
+        /// Reason
+        #[arg(long, value_name = "TEXT")]
+        why: Option<String>,
+    },
+}
+
+/// Runs a verb of tasks.
+pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
+    match verb {
+        TaskVerb::List(wanted) => {
+            let most = wanted.limit.unwrap_or(limits::RECORDS_USUAL);
+            let mut tasks: Vec<Value> = Vec::new();
+            let has_more = each(session, &wanted, most, |task| {
+                let calls = task.attempts.len();
+                let mut task = serde_json::to_value(task).unwrap_or(Value::Null);
+                if session.output == Output::Table {
+                    task["calls"] = calls.into();
+                    if task["number"] == "" {
+                        task["number"] = task["data"]["email"].clone();
+                    }
+                }
+                tasks.push(task);
+                Ok(())
+            })?;
+            session.localise(&shape::TASK, &mut tasks);
+            let exit = session.print(&render::list(session.output, &shape::TASK, &tasks));
+            if has_more {
+                tell_of_cut(session.output, wanted.limit, "use --limit N for more");
+            }
+            exit
+        }
+        TaskVerb::Next {
+            agent,
+            campaign,
+            preview,
+        } => session.act(Action::TaskNext {
+            preview,
+            agent,
+            campaign,
+        }),
+        TaskVerb::Show { id } => show(session, &id),
+        TaskVerb::Add(asked) => {
+            let wish = TaskWish {
+                campaign: asked.campaign,
+                customer: asked.customer,
+                number: asked.number,
+                due: asked.due,
+                agent: asked.agent,
+                why: asked.why,
+                data: asked.set.into_iter().collect(),
+            };
+            let task = session.client.post("/v1/tasks", &wish)?;
+            session.one(&shape::TASK, &task)
+        }
+        TaskVerb::Convert { id, undo } => {
+            let path = format!("/v1/tasks/{}/conversion", segment(&id));
+            session.client.post(&path, &json!({ "converted": !undo }))?;
+            session.print("done\n")
+        }
+        TaskVerb::Drop { id, why } => {
+            let path = format!("/v1/tasks/{}", segment(&id));
+            let path = with_query(&path, &[("why", why)]);
+            session.client.send(Verb::Delete, &path, None::<&()>)?;
+            session.print("done\n")
+        }
+        TaskVerb::Import {
+            campaign,
+            table,
+            notation,
+        } => task_import::run(session, &campaign, &table, &notation),
+        TaskVerb::Export { file, wanted } => export(session, &file, &wanted),
+    }
+}
+
+/// In a table, each part of the response that is set gets its own line.
+fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
+    let mut task: Value = session.client.get(&format!("/v1/tasks/{}", segment(id)))?;
+    if let Some(fields) = task
+        .as_object_mut()
+        .filter(|_| session.output == Output::Table)
+        && let Some(Value::Object(response)) = fields.remove("response")
+    {
+        fields.extend(
+            response
+                .into_iter()
+                .filter(|(_, value)| !matches!(value, Value::Null | Value::Bool(false))),
+        );
+        fields.retain(|_, value| value.as_object().is_none_or(|entries| !entries.is_empty()));
+    }
+    session.one(&shape::TASK, &task)
+}
+
+/// Runs a verb of opt-outs.
+pub fn opt_out(
+    session: &Session,
+    verb: OptOutVerb,
+    client: Option<String>,
+) -> Result<Exit, Failure> {
+    let selection = [("client", client.clone())];
+    let path = with_query("/v1/optouts", &selection);
+    match verb {
+        OptOutVerb::List {
+            number,
+            after,
+            limit,
+        } => {
+            let list = Paged {
+                path: "/v1/optouts",
+                query: &[("number", number), ("client", client)],
+                cursor: "number",
+                after,
+                limit,
+            };
+            paged(session, list, &shape::OPT_OUT)
+        }
+        OptOutVerb::Add { numbers, why } => {
+            session.client.post(&path, &OptOutWish { numbers, why })?;
+            session.print("done\n")
+        }
+        OptOutVerb::Remove { number } => {
+            let path = with_query(&format!("/v1/optouts/{}", segment(&number)), &selection);
+            session.client.send(Verb::Delete, &path, None::<&()>)?;
+            session.print("done\n")
+        }
+        OptOutVerb::Import { table, why } => {
+            dnc_import::run(session, &table, &path, why.as_deref())
+        }
+    }
+}
+
+/// Reads the selected tasks, a page at a time. True if there may be more.
+fn each(
+    session: &Session,
+    wanted: &Selection,
+    most: usize,
+    mut take: impl FnMut(Task) -> Result<(), Failure>,
+) -> Result<bool, Failure> {
+    let (mut after, mut left) = (None, most);
+    while left > 0 {
+        let query = [
+            ("campaign", wanted.campaign.clone()),
+            ("state", wanted.state.clone()),
+            ("customer", wanted.customer.clone()),
+            ("number", wanted.number.clone()),
+            ("after", after),
+            ("limit", Some(left.min(limits::RECORDS_PAGE).to_string())),
+        ];
+        let page: TaskPage = session.client.get(&with_query("/v1/tasks", &query))?;
+        left = left.saturating_sub(page.tasks.len());
+        page.tasks.into_iter().try_for_each(&mut take)?;
+        after = page.next;
+        if after.is_none() {
+            break;
+        }
+    }
+    Ok(after.is_some())
+}
+
+/// The columns of an export: heading, width, field and form.
+const COLUMNS: [(&str, u8, &str, Form); 15] = [
+    ("Called", 19, "at", Form::Time),
+    ("Number", 18, "number", Form::Text),
+    ("Result", 14, "disposition", Form::Text),
+    ("Outcome", 20, "outcome", Form::Text),
+    ("Agent", 14, "agent", Form::Text),
+    ("Campaign", 18, "campaign", Form::Text),
+    ("Customer", 14, "customer", Form::Text),
+    ("Consent", 30, "consent", Form::Text),
+    ("Reason", 30, "why", Form::Text),
+    ("On the list since", 19, "made_at", Form::Time),
+    ("By", 14, "made_by", Form::Text),
+    ("State", 10, "state", Form::Text),
+    ("Call", 20, "call", Form::Text),
+    ("Recording", 20, "recording", Form::Text),
+    ("Task", 20, "task", Form::Text),
+];
+
+/// Writes a row for each call, and one for each task without a call.
+fn export(session: &Session, file: &Path, wanted: &Selection) -> Result<Exit, Failure> {
+    let zone: TimeZone = session.zone();
+    let columns = COLUMNS
+        .into_iter()
+        .map(|(heading, width, field, kind)| Column {
+            heading: heading.to_owned(),
+            width,
+            field: field.to_owned(),
+            kind,
+        });
+    let layout = Layout {
+        name: "Calls".to_owned(),
+        columns: columns.chain(response_columns(session, wanted)?).collect(),
+    };
+    let mut sheet = Sheet::of(file, None, &zone, layout)?;
+    let is_proof = wanted.number.is_some() || wanted.customer.is_some();
+    let mut count = 0u64;
+    each(
+        session,
+        wanted,
+        wanted.limit.unwrap_or(usize::MAX),
+        |task| {
+            let task: Task = if is_proof {
+                session
+                    .client
+                    .get(&format!("/v1/tasks/{}", segment(&task.id)))?
+            } else {
+                task
+            };
+            for row in calls(&task) {
+                count += 1;
+                sheet.add(&row)?;
+            }
+            Ok(())
+        },
+    )?;
+    sheet.finish()?;
+    let name = file.display().to_string();
+    if session.output == Output::Table {
+        return session.print(&format!(
+            "exported {count} rows to {}\n",
+            text::clean(&name)
+        ));
+    }
+    let zone = zone.iana_name().unwrap_or("UTC");
+    let done = json!({ "file": name, "records": count, "timezone": zone });
+    session.one(&shape::EXPORTED, &done)
+}
+
+/// The columns that the selected campaign adds: variant, conversion, variables and survey answers.
+fn response_columns(session: &Session, wanted: &Selection) -> Result<Vec<Column>, Failure> {
+    let Some(name) = &wanted.campaign else {
+        return Ok(Vec::new());
+    };
+    let Campaign {
+        fields, results, ..
+    } = session
+        .client
+        .get(&format!("/v1/campaigns/{}", segment(name)))?;
+    let fixed = [
+        (!results.variants.is_empty()).then_some("Variant"),
+        results.conversion.map(|_| "Converted"),
+        (!results.questions.is_empty()).then_some("Survey"),
+    ];
+    let fixed = fixed
+        .into_iter()
+        .flatten()
+        .map(|heading| (heading.to_lowercase(), heading.to_owned()));
+    let own = fields
+        .into_iter()
+        .chain(results.questions)
+        .map(|name| (format!("data_{name}"), name));
+    Ok(fixed
+        .chain(own)
+        .map(|(field, heading)| Column {
+            heading,
+            width: 16,
+            field,
+            kind: Form::Text,
+        })
+        .collect())
+}
+
+/// The rows of a task.
+fn calls(task: &Task) -> Vec<Value> {
+    let own = json!({
+        "task": task.id, "campaign": task.campaign, "customer": task.customer, "state": task.state,
+        "number": task.number, "consent": task.consent, "why": task.why, "made_at": task.made_at,
+        "made_by": task.made_by,
+        "variant": task.response.variant, "at": task.response.sent_at, "disposition": task.response.delivery,
+    });
+    let attempts = task.attempts.iter().map(|attempt| {
+        let mut row = own.clone();
+        let attempt = serde_json::to_value(attempt).unwrap_or(Value::Null);
+        for (name, value) in attempt.as_object().into_iter().flatten() {
+            row[name.as_str()] = value.clone();
+        }
+        row
+    });
+    let mut rows: Vec<Value> = attempts.collect();
+    // Only the last row has the results, so that a spreadsheet counts each response once.
+    let mut last = rows.pop().unwrap_or(own);
+    last["converted"] = if task.response.converted { "yes" } else { "no" }.into();
+    last["survey"] = json!(task.response.survey);
+    for (name, value) in task.data.iter().chain(&task.response.answers) {
+        last[format!("data_{name}")] = value.as_str().into();
+    }
+    rows.push(last);
+    rows
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_call_of_a_task_is_a_row() {
+        let mut task = Task {
+            id: "task_1".to_owned(),
+            number: "+4930123456".to_owned(),
+            consent: "box 3".to_owned(),
+            ..Task::default()
+        };
+        assert_eq!(calls(&task).len(), 1, "nobody has called yet");
+        let attempt = |call: &str| strowger_api::TaskAttempt {
+            call: call.to_owned(),
+            ..Default::default()
+        };
+        task.attempts = vec![attempt("call_1"), attempt("call_2")];
+        let rows = calls(&task);
+        let told = rows
+            .iter()
+            .map(|row| (row["call"].as_str(), row["consent"].as_str()));
+        let wanted = [
+            (Some("call_1"), Some("box 3")),
+            (Some("call_2"), Some("box 3")),
+        ];
+        assert_eq!(told.collect::<Vec<_>>(), wanted);
+    }
+}

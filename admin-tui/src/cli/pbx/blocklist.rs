@@ -1,0 +1,58 @@
+//! `strowger blocklist …`: inbound callers that are rejected.
+
+use clap::Subcommand;
+use strowger_api::NewBlock;
+
+use crate::cli::Session;
+use crate::cli::listing::{self, AnyList};
+use crate::client::{Verb, segment};
+use crate::error::{Exit, Failure};
+use crate::render::{self, shape};
+
+const PATH: &str = "/v1/blocklist";
+
+/// Verbs of the blocklist.
+#[derive(Debug, Subcommand)]
+pub enum BlocklistVerb {
+    /// List blocked callers and how often they called
+    List(AnyList),
+    /// Block callers; emergency callbacks are never blocked
+    Add {
+        /// Number, prefix such as '+49900*', or anonymous
+        #[arg(required = true, value_name = "CALLER")]
+        callers: Vec<String>,
+        /// Reason shown in the list
+        #[arg(long, value_name = "TEXT")]
+        reason: Option<String>,
+    },
+    /// Unblock a caller
+    Remove {
+        /// Number, prefix or anonymous
+        caller: String,
+    },
+}
+
+/// Runs a verb of the blocklist.
+pub fn run(session: &Session, verb: BlocklistVerb) -> Result<Exit, Failure> {
+    match verb {
+        BlocklistVerb::List(asked) => listing::any(session, (PATH, &shape::BLOCKED_CALLER), &asked),
+        BlocklistVerb::Add { callers, reason } => {
+            let added = session.client.post(PATH, &NewBlock { callers, reason })?;
+            let mut entries = added.as_array().cloned().unwrap_or_default();
+            session.localise(&shape::BLOCKED_CALLER, &mut entries);
+            session.print(&render::list(
+                session.output,
+                &shape::BLOCKED_CALLER,
+                &entries,
+            ))
+        }
+        BlocklistVerb::Remove { caller } => {
+            session.client.send(
+                Verb::Delete,
+                &format!("{PATH}/{}", segment(&caller)),
+                None::<&()>,
+            )?;
+            session.print("done\n")
+        }
+    }
+}

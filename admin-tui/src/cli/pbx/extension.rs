@@ -1,0 +1,185 @@
+//! `strowger extension …`: the list, imports from a table, forwards and do not disturb.
+
+use clap::Subcommand;
+use strowger_api::{Action, ExtensionsImported};
+use strowger_table::pbx;
+
+use super::atomic_import::AtomicImport;
+use crate::cli::Session;
+use crate::cli::listing::{self, AnyList};
+use crate::cli::site::edit::ObjectVerb;
+use crate::cli::table::TableArgs;
+use crate::error::{Exit, Failure};
+use crate::render::{Output, shape};
+use crate::text::clean;
+
+/// Verbs of a family that can only be listed.
+#[derive(Debug, Subcommand)]
+pub enum ListVerb {
+    /// List entries
+    List(AnyList),
+}
+
+/// Verbs of extensions.
+#[derive(Debug, Subcommand)]
+pub enum ExtensionVerb {
+    /// List entries
+    List(AnyList),
+    /// Show details
+    Show {
+        /// Extension number
+        name: String,
+    },
+    /// Add or update extensions from a table (extension, password) or a FreePBX or 3CX export
+    Import {
+        /// The table, with the columns `extension` and `password`
+        #[command(flatten)]
+        table: crate::cli::table::TableArgs,
+        /// Remove previously imported extensions that are not in this file
+        #[arg(long)]
+        replace: bool,
+    },
+    /// Show recent REGISTER and OPTIONS messages from all nodes
+    Trace {
+        /// Extension number
+        name: String,
+        /// Output options
+        #[command(flatten)]
+        form: crate::cli::call::ladder::TraceArgs,
+    },
+    /// Set call forwarding; an empty number clears a rule
+    Forward(ForwardArgs),
+    /// Set do not disturb (DND): phones do not ring and callers get a busy signal
+    Dnd {
+        /// Extension number
+        name: String,
+        /// DND state
+        state: Switch,
+    },
+    #[command(flatten)]
+    Edit(ObjectVerb),
+}
+
+/// Where an extension forwards its calls.
+#[derive(Debug, clap::Args)]
+pub struct ForwardArgs {
+    /// Extension number
+    pub name: String,
+    /// Forward all calls to this number
+    #[arg(long, value_name = "NUMBER")]
+    pub always: Option<String>,
+    /// Forward on busy
+    #[arg(long, value_name = "NUMBER")]
+    pub busy: Option<String>,
+    /// Forward on no answer
+    #[arg(long, value_name = "NUMBER")]
+    pub no_answer: Option<String>,
+    /// No-answer timeout in seconds (default 20)
+    #[arg(long, value_name = "S")]
+    pub after_s: Option<u64>,
+    /// Forward when no phone is reachable
+    #[arg(long, value_name = "NUMBER")]
+    pub unreachable: Option<String>,
+    /// Clear all forwarding rules not set by this command
+    #[arg(long)]
+    pub none: bool,
+}
+
+/// On or off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Switch {
+    /// Enable
+    On,
+    /// Disable
+    Off,
+}
+
+/// Runs a verb of extensions.
+pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
+    match verb {
+        ExtensionVerb::List(asked) => {
+            listing::any(session, ("/v1/extensions", &shape::EXTENSION), &asked)
+        }
+        ExtensionVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "extension", verb),
+        ExtensionVerb::Show { name } => session.show("/v1/extensions", &name, &shape::EXTENSION),
+        ExtensionVerb::Import { table, replace } => import(session, &table, replace),
+        ExtensionVerb::Trace { name, form } => {
+            crate::cli::call::ladder::trace(session, "/v1/extensions", &name, &form)
+        }
+        ExtensionVerb::Forward(wish) => forward(session, wish),
+        ExtensionVerb::Dnd { name, state } => session.act(Action::ExtensionDnd {
+            extension: name,
+            on: state == Switch::On,
+        }),
+    }
+}
+
+fn forward(session: &Session, wish: ForwardArgs) -> Result<Exit, Failure> {
+    let numbers = [&wish.always, &wish.busy, &wish.no_answer, &wish.unreachable];
+    let says_something = wish.none || wish.after_s.is_some();
+    if !says_something && numbers.iter().all(|number| number.is_none()) {
+        let what = "no forwarding rule specified".to_owned();
+        let next = "add --always, --busy, --no-answer or --unreachable with a number, or --none";
+        let next = next.to_owned();
+        return Err(Failure::Usage { what, next });
+    }
+    session.act(Action::ExtensionForward {
+        extension: wish.name,
+        anew: wish.none,
+        always: wish.always,
+        busy: wish.busy,
+        no_answer: wish.no_answer,
+        unreachable: wish.unreachable,
+        no_answer_s: wish.after_s,
+    })
+}
+
+fn import(session: &Session, args: &TableArgs, replace: bool) -> Result<Exit, Failure> {
+    let import = AtomicImport {
+        path: "/v1/extensions/import",
+        schema: pbx::extensions(),
+        require: pbx::require_extensions,
+        replace,
+    };
+    let answer = import.run(session, args)?;
+    let result: ExtensionsImported = serde_json::from_value(answer.clone()).map_err(|error| {
+        let client = &session.client;
+        Failure::Garbled {
+            url: client.endpoint(client.attached()).to_string(),
+            why: error.to_string(),
+        }
+    })?;
+    let passwords = result.generated.iter().map(|one| {
+        format!(
+            "generated password for {}: {}\n",
+            clean(&one.extension),
+            clean(&one.password)
+        )
+    });
+    let passwords: String = passwords.collect();
+    match session.output {
+        Output::Table => return session.print(&(text(&result) + &passwords)),
+        Output::Csv => eprint!("{passwords}"),
+        Output::Json => {}
+    }
+    session.one(&shape::EXTENSIONS_IMPORTED, &answer)
+}
+
+fn text(result: &ExtensionsImported) -> String {
+    let what = if result.dry_run {
+        "dry run, nothing changed; active:"
+    } else {
+        "active:"
+    };
+    format!(
+        "{what} version {}; {} added, {} updated, {} unchanged, {} removed\n",
+        result.version, result.added, result.updated, result.unchanged, result.removed
+    )
+}
+
+/// Lists registered phones.
+pub fn registrations(session: &Session, verb: &ListVerb) -> Result<Exit, Failure> {
+    let ListVerb::List(asked) = verb;
+    let list_at = ("/v1/registrations", &shape::REGISTRATION);
+    listing::any(session, list_at, asked)
+}

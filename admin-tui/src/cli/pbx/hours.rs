@@ -1,0 +1,75 @@
+//! `strowger hours …`: shows opening hours now or on a given day, and opens or closes by hand.
+
+use clap::Subcommand;
+use serde_json::Value;
+use strowger_api::Action;
+
+use crate::cli::Session;
+use crate::cli::listing::{self, AnyList};
+use crate::cli::site::edit::ObjectVerb;
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::render::shape;
+use crate::text;
+
+/// Verbs of opening hours.
+#[derive(Debug, Subcommand)]
+pub enum HoursVerb {
+    /// List schedules with their current state and next change
+    List(AnyList),
+    /// Show details
+    Show {
+        /// Name in the site configuration
+        name: String,
+        /// Show the business hours for this date, such as 2027-01-01
+        #[arg(long, value_name = "DATE")]
+        date: Option<String>,
+    },
+    /// Temporarily override the schedule to open
+    Open {
+        /// Name in the site configuration
+        name: String,
+        /// Duration, such as 90s, 30m, 2h or 1d
+        #[arg(long = "for", value_name = "TIME", value_parser = text::duration_s)]
+        for_s: u64,
+    },
+    /// Temporarily override the schedule to closed
+    Close {
+        /// Name in the site configuration
+        name: String,
+        /// Duration, such as 90s, 30m, 2h or 1d
+        #[arg(long = "for", value_name = "TIME", value_parser = text::duration_s)]
+        for_s: u64,
+    },
+    /// Clear the override and resume the schedule
+    #[command(visible_alias = "resume")]
+    Follow {
+        /// Name in the site configuration
+        name: String,
+    },
+    #[command(flatten)]
+    Edit(ObjectVerb),
+}
+
+/// Runs a verb of opening hours.
+pub fn run(session: &Session, verb: HoursVerb) -> Result<Exit, Failure> {
+    let by_hand = |hours: String, open: Option<bool>, for_s: Option<u64>| {
+        session.act(Action::HoursOverride { hours, open, for_s })
+    };
+    match verb {
+        HoursVerb::List(asked) => listing::any(session, ("/v1/hours", &shape::HOURS), &asked),
+        HoursVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "hours", verb),
+        HoursVerb::Show { name, date: None } => session.show("/v1/hours", &name, &shape::HOURS),
+        HoursVerb::Show {
+            name,
+            date: Some(date),
+        } => {
+            let path = format!("/v1/hours/{}/days/{}", segment(&name), segment(&date));
+            let day: Value = session.client.get(&path)?;
+            session.one(&shape::HOURS_DAY, &day)
+        }
+        HoursVerb::Open { name, for_s } => by_hand(name, Some(true), Some(for_s)),
+        HoursVerb::Close { name, for_s } => by_hand(name, Some(false), Some(for_s)),
+        HoursVerb::Follow { name } => by_hand(name, None, None),
+    }
+}

@@ -1,0 +1,138 @@
+//! `strowger phone …`: phones that fetch their settings from the exchange.
+
+use clap::Subcommand;
+use serde_json::Value;
+use strowger_api::PhoneWish;
+use strowger_table::pbx;
+
+use super::atomic_import::AtomicImport;
+use crate::cli::Session;
+use crate::cli::listing::{self, AnyList};
+use crate::cli::table::TableArgs;
+use crate::client::{Verb, segment};
+use crate::error::{Exit, Failure};
+use crate::render::{Output, shape};
+use crate::text::clean;
+
+/// Verbs of phones that set themselves up.
+#[derive(Debug, Subcommand)]
+pub enum PhoneVerb {
+    /// Add a phone and print its provisioning URL
+    Add {
+        /// MAC address, printed on the back of the phone
+        mac: String,
+        /// One or more extensions
+        #[arg(required = true)]
+        extensions: Vec<String>,
+        /// Phone model, such as yealink-t4x; an unknown value lists the supported models
+        #[arg(long)]
+        model: String,
+        /// Display label, such as a user or room name
+        #[arg(long, value_name = "TEXT")]
+        label: Option<String>,
+        /// BLF key, such as extension:NUMBER, queue:NAME or mailbox:NUMBER; repeatable. Defaults to the site's BLF
+        /// keys
+        #[arg(long = "lamp", value_name = "TARGET")]
+        lamps: Vec<String>,
+        /// Auto-answer all calls, for headset users
+        #[arg(long)]
+        auto_answer: bool,
+    },
+    /// Add or update phones from a table (mac, extension, model); any error aborts the whole import
+    Import(crate::cli::table::TableArgs),
+    /// List entries
+    List(AnyList),
+    /// Show details
+    Show {
+        /// MAC address
+        mac: String,
+    },
+    /// Allow a phone to fetch a password again, for example after a factory reset
+    Renew {
+        /// MAC address
+        mac: String,
+    },
+    /// Remove a phone and revoke its credentials
+    Remove {
+        /// MAC address
+        mac: String,
+    },
+}
+
+/// Runs a verb of phones.
+pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
+    match verb {
+        PhoneVerb::Add {
+            mac,
+            extensions,
+            model,
+            label,
+            lamps,
+            auto_answer,
+        } => {
+            let wish = PhoneWish {
+                mac,
+                extensions,
+                model,
+                label: label.unwrap_or_default(),
+                lamps,
+                auto_answer,
+            };
+            let phone = session.client.post("/v1/phones", &wish)?;
+            match session.output {
+                Output::Table => session.print(&to_enter("the phone", &phone)),
+                Output::Json | Output::Csv => session.one(&shape::PHONE, &phone),
+            }
+        }
+        PhoneVerb::Import(args) => import(session, &args),
+        PhoneVerb::List(asked) => listing::any(session, ("/v1/phones", &shape::PHONE), &asked),
+        PhoneVerb::Show { mac } => session.show("/v1/phones", &mac, &shape::PHONE),
+        PhoneVerb::Renew { mac } => {
+            let path = format!("/v1/phones/{}/renew", segment(&mac));
+            let phone = session.client.post(&path, &serde_json::json!({}))?;
+            match session.output {
+                Output::Table => session.print("done; restart the phone\n"),
+                Output::Json | Output::Csv => session.one(&shape::PHONE, &phone),
+            }
+        }
+        PhoneVerb::Remove { mac } => {
+            let path = format!("/v1/phones/{}", segment(&mac));
+            session.client.send(Verb::Delete, &path, None::<&()>)?;
+            session.print("done\n")
+        }
+    }
+}
+
+fn import(session: &Session, args: &TableArgs) -> Result<Exit, Failure> {
+    let import = AtomicImport {
+        path: "/v1/phones/import",
+        schema: pbx::phones(),
+        require: pbx::require_phones,
+        replace: false,
+    };
+    let answer = import.run(session, args)?;
+    if session.output != Output::Table {
+        return session.one(&shape::PHONES_IMPORTED, &answer);
+    }
+    let count = |field: &str| answer.get(field).and_then(Value::as_u64).unwrap_or(0);
+    let counts = format!(
+        "{} added, {} changed, {} unchanged\n",
+        count("added"),
+        count("changed"),
+        count("unchanged")
+    );
+    if args.dry_run {
+        return session.print(&format!("dry run, nothing changed; {counts}"));
+    }
+    let where_to = "the phones or DHCP option 66";
+    session.print(&format!("{counts}{}", to_enter(where_to, &answer)))
+}
+
+/// The address from which phones fetch their settings, or why there is none yet.
+fn to_enter(where_to: &str, answer: &Value) -> String {
+    match answer.get("url").and_then(Value::as_str) {
+        Some(url) => format!("provisioning URL for {where_to}: {}\n", clean(url)),
+        None => "provisioning is disabled: add the phones' networks under [provisioning] in the site file\n"
+            .to_owned(),
+    }
+}

@@ -1,0 +1,39 @@
+//! `strowger route test`: how a call would be routed.
+
+use clap::Subcommand;
+
+use crate::cli::Session;
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::render::shape;
+
+/// Verbs of the ways of calls.
+#[derive(Debug, Subcommand)]
+pub enum RouteVerb {
+    /// Show how a call would be routed, without placing it
+    Test {
+        /// Calling extension or external number; NUMBER@TRUNK selects the inbound trunk
+        from: String,
+        /// Dialled number
+        to: String,
+        /// Call time in the tenant's time zone, such as 2026-12-24T18:00; defaults to now
+        #[arg(long, value_name = "TIME")]
+        at: Option<String>,
+    },
+}
+
+/// Shows the way that a call would take.
+pub fn route(session: &Session, verb: RouteVerb) -> Result<Exit, Failure> {
+    let RouteVerb::Test { from, to, at } = verb;
+    let path = format!("/v1/route?from={}&to={}", segment(&from), segment(&to));
+    let way = session.client.get(&at_time(path, at))?;
+    session.one(&shape::ROUTE_TEST, &way)
+}
+
+/// Adds the time to a path that asks for something at a time.
+pub(crate) fn at_time(path: String, at: Option<String>) -> String {
+    match at {
+        Some(at) => format!("{path}&at={}", segment(&at)),
+        None => path,
+    }
+}

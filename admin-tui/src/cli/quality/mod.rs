@@ -1,0 +1,381 @@
+//! `strowger review …`: quality reviews, calibration and scores.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use strowger_api::{
+    NewEvaluation, NewReview, NewReviewComment, NewReviewReply, ReviewComment, ReviewDetail,
+    ScorecardCriterion,
+};
+
+use super::Session;
+use super::crm::customer::with_query;
+use super::listing::{self, Paged};
+use crate::client::{Client, Verb, segment};
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, shape};
+use crate::text;
+
+const PATH: &str = "/v1/reviews";
+
+/// Verbs of quality reviews.
+#[derive(Debug, Subcommand)]
+pub enum ReviewVerb {
+    /// List reviews, newest first
+    List(ListArgs),
+    /// Show a review with its criteria, ratings and comments
+    Show {
+        /// Review ID
+        id: String,
+    },
+    /// Put a finished call or conversation up for review
+    Add(AddArgs),
+    /// Start a calibration, in which reviewers score one contact independently
+    Calibrate(AddArgs),
+    /// Submit the scorecard
+    Score(ScoreArgs),
+    /// Add a comment
+    Comment {
+        /// Review ID
+        id: String,
+        /// The comment
+        text: String,
+        /// Position in the recording, such as 1:05 or 65
+        #[arg(long, value_name = "TIME", value_parser = position_ms, conflicts_with = "message")]
+        at: Option<u64>,
+        /// Message number in the conversation
+        #[arg(long, value_name = "N")]
+        message: Option<u64>,
+    },
+    /// Acknowledge or dispute your score; as a reviewer, answer the agent
+    Reply {
+        /// Review ID
+        id: String,
+        /// The reply; optional in an acknowledgement
+        text: Option<String>,
+        /// Dispute the score
+        #[arg(long, requires = "text")]
+        dispute: bool,
+    },
+    /// Close a calibration and compare the reviewers
+    Close {
+        /// Review ID
+        id: String,
+    },
+    /// Delete a review, or one comment
+    Remove {
+        /// Review ID
+        id: String,
+        /// Delete only this comment
+        #[arg(long, value_name = "N")]
+        comment: Option<u64>,
+    },
+    /// Show mean scores, by default for the last 30 days
+    Scores {
+        /// Grouping
+        #[arg(long, default_value = "agent",
+            value_parser = ["agent", "team", "queue", "client", "channel", "scorecard", "criterion", "reviewer", "day", "total"])]
+        by: String,
+        #[command(flatten)]
+        selection: Selection,
+    },
+}
+
+/// Filters of reviews and scores.
+#[derive(Debug, Args)]
+pub struct Selection {
+    /// Only this agent
+    #[arg(long)]
+    agent: Option<String>,
+    /// Only this queue
+    #[arg(long)]
+    queue: Option<String>,
+    /// Only this client
+    #[arg(long)]
+    client: Option<String>,
+    /// Only this scorecard
+    #[arg(long)]
+    scorecard: Option<String>,
+    /// Scored in this period, such as today, 7d, last-month or 2026-11
+    #[arg(long)]
+    period: Option<String>,
+}
+
+/// Arguments of `review list`.
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    /// pending, scored, acknowledged, disputed, calibrating or calibrated
+    #[arg(long)]
+    state: Option<String>,
+    /// Only this call, recording or conversation
+    #[arg(long, value_name = "ID")]
+    contact: Option<String>,
+    #[command(flatten)]
+    selection: Selection,
+    /// Continue after this review
+    #[arg(long, value_name = "ID")]
+    after: Option<String>,
+    /// Maximum number of rows
+    #[arg(long, value_name = "N")]
+    limit: Option<usize>,
+}
+
+/// The contact of a new review.
+#[derive(Debug, Args)]
+pub struct AddArgs {
+    /// Call, recording or conversation ID
+    contact: String,
+    /// The agent, if not the last one
+    #[arg(long)]
+    agent: Option<String>,
+    /// The scorecard, if several apply
+    #[arg(long)]
+    scorecard: Option<String>,
+}
+
+/// Arguments of `review score`.
+#[derive(Debug, Args)]
+pub struct ScoreArgs {
+    /// Review ID
+    id: String,
+    /// For each criterion: a number, yes (the highest rating), no or na
+    #[arg(required = true, value_name = "CRITERION=RATING")]
+    ratings: Vec<String>,
+    /// Overall feedback for the agent
+    #[arg(long, value_name = "TEXT")]
+    feedback: Option<String>,
+    /// Replace the published score; ratings and feedback that you omit stay
+    #[arg(long)]
+    revise: bool,
+}
+
+impl Selection {
+    fn query(self) -> Vec<(&'static str, Option<String>)> {
+        vec![
+            ("agent", self.agent),
+            ("queue", self.queue),
+            ("client", self.client),
+            ("scorecard", self.scorecard),
+            ("period", self.period),
+        ]
+    }
+}
+
+/// Runs a verb of quality reviews.
+pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> {
+    let client = &session.client;
+    let open = |AddArgs {
+                    contact,
+                    agent,
+                    scorecard,
+                },
+                calibration| {
+        client.post(
+            PATH,
+            &NewReview {
+                contact,
+                agent,
+                scorecard,
+                calibration,
+            },
+        )
+    };
+    let review = match verb {
+        ReviewVerb::List(args) => return list(session, args),
+        ReviewVerb::Scores { by, selection } => {
+            let mut query = selection.query();
+            query.push(("by", Some(by)));
+            return session.list(
+                &with_query("/v1/quality/scores", &query),
+                &shape::QUALITY_SCORES,
+            );
+        }
+        ReviewVerb::Remove { id, comment } => {
+            let part = comment
+                .map(|n| format!("/comments/{n}"))
+                .unwrap_or_default();
+            return session.outcome(&client.send(Verb::Delete, &path(&id, &part), None::<&()>)?);
+        }
+        ReviewVerb::Show { id } => client.get(&path(&id, ""))?,
+        ReviewVerb::Add(args) => open(args, false)?,
+        ReviewVerb::Calibrate(args) => open(args, true)?,
+        ReviewVerb::Score(args) => {
+            let review: ReviewDetail = client.get(&path(&args.id, ""))?;
+            client.post(
+                &path(&args.id, "/evaluations"),
+                &evaluation(&review, &args)?,
+            )?
+        }
+        ReviewVerb::Comment {
+            id,
+            text,
+            at: at_ms,
+            message,
+        } => client.post(
+            &path(&id, "/comments"),
+            &NewReviewComment {
+                text,
+                at_ms,
+                message,
+            },
+        )?,
+        ReviewVerb::Reply { id, text, dispute } => {
+            let text = text.unwrap_or_default();
+            client.post(&path(&id, "/replies"), &NewReviewReply { text, dispute })?
+        }
+        ReviewVerb::Close { id } => client.post(&path(&id, "/close"), &())?,
+    };
+    show(session, &review)
+}
+
+/// The URL of a review's page.
+pub fn page_url(client: &Client, id: &str) -> String {
+    super::recording::reached_by_others(client).url(&format!("/review/{}", segment(id)))
+}
+
+fn path(id: &str, part: &str) -> String {
+    format!("{PATH}/{}{part}", segment(id))
+}
+
+fn list(session: &Session, args: ListArgs) -> Result<Exit, Failure> {
+    let mut query = args.selection.query();
+    query.extend([("state", args.state), ("contact", args.contact)]);
+    listing::paged(
+        session,
+        Paged {
+            path: PATH,
+            query: &query,
+            cursor: "id",
+            after: args.after,
+            limit: args.limit,
+        },
+        &shape::REVIEW,
+    )
+}
+
+fn evaluation(review: &ReviewDetail, args: &ScoreArgs) -> Result<NewEvaluation, Failure> {
+    let mut given = BTreeMap::new();
+    for word in &args.ratings {
+        let invalid = |problem: &str| Failure::Usage {
+            what: format!("{problem} rating \"{word}\""),
+            next: "give each criterion once, such as greeting=yes solution=4 hold=na".to_owned(),
+        };
+        let (name, value) = word.split_once('=').ok_or_else(|| invalid("invalid"))?;
+        let criterion = review.form.criteria.iter().find(|one| one.name == name);
+        let rating = match value.to_lowercase().as_str() {
+            "yes" => criterion.and_then(|one| u8::try_from(one.scale).ok()),
+            "no" => Some(0),
+            "na" | "n/a" => None,
+            number => Some(number.parse().map_err(|_| invalid("invalid"))?),
+        };
+        if given.insert(name.to_owned(), rating).is_some() {
+            return Err(invalid("duplicate"));
+        }
+    }
+    let mut base = review
+        .evaluations
+        .last()
+        .filter(|_| args.revise)
+        .cloned()
+        .unwrap_or_default();
+    base.answers.extend(given);
+    Ok(NewEvaluation {
+        answers: base.answers,
+        feedback: args.feedback.clone().unwrap_or(base.feedback),
+        revise: args.revise,
+    })
+}
+
+fn position_ms(text: &str) -> Result<u64, String> {
+    let mut parts = text.trim_end_matches('s').splitn(3, ':');
+    let seconds = parts.try_fold(0, |sum: u64, part| {
+        part.parse::<u32>().map(|n| sum * 60 + u64::from(n))
+    });
+    seconds
+        .map(|seconds| seconds * 1_000)
+        .map_err(|_| "use a time such as 1:05, or whole seconds".to_owned())
+}
+
+fn show(session: &Session, value: &Value) -> Result<Exit, Failure> {
+    let parsed = serde_json::from_value::<ReviewDetail>(value.clone()).ok();
+    let Some(review) = parsed.filter(|_| session.output == Output::Table) else {
+        return session.one(&shape::REVIEW, value);
+    };
+    session.one(&shape::REVIEW, &json!(review.summary))?;
+    let criteria = review.form.criteria.iter().map(|criterion| {
+        let mut row = json!(criterion);
+        row["ratings"] = ratings(&review, criterion).into();
+        row
+    });
+    let mut out = format!(
+        "\n{}\n",
+        render::list(
+            Output::Table,
+            &shape::CRITERION,
+            &criteria.collect::<Vec<_>>()
+        )
+    );
+    let mut line = |words: String| {
+        let _ = writeln!(out, "{}", render::cell("", &words.trim_end().into()));
+    };
+    for one in &review.evaluations {
+        let deviation = review
+            .calibration
+            .as_ref()
+            .and_then(|result| result.deviations_permille.get(&one.by));
+        let deviation = deviation
+            .map(|permille| format!(" ({:+.1} points)", *permille as f64 / 10.0))
+            .unwrap_or_default();
+        line(format!(
+            "{} scored {}{deviation}  {}",
+            one.by,
+            text::share(one.score_permille),
+            one.feedback
+        ));
+    }
+    if let Some(result) = &review.calibration {
+        let [median, spread] = [result.median_permille, result.spread_permille].map(text::share);
+        line(format!(
+            "median {median}, spread {spread}, disagreements: {}",
+            render::cell("", &json!(result.disagreements))
+        ));
+    }
+    for one in &review.comments {
+        line(format!("comment {}: {}", one.id, comment_line(one)));
+    }
+    for one in &review.replies {
+        line(format!("{} {}  {}", one.by, one.kind, one.text));
+    }
+    session.print(&out)
+}
+
+/// A criterion's rating in each evaluation, oldest first.
+pub fn ratings(review: &ReviewDetail, criterion: &ScorecardCriterion) -> String {
+    let all = review
+        .evaluations
+        .iter()
+        .map(|one| match one.answers.get(&criterion.name) {
+            Some(Some(rating)) => format!("{rating}/{}", criterion.scale),
+            Some(None) | None => "N/A".to_owned(),
+        });
+    all.collect::<Vec<_>>()
+        .join(if review.calibration.is_some() {
+            ", "
+        } else {
+            " → "
+        })
+}
+
+/// A comment with its position and author.
+pub fn comment_line(comment: &ReviewComment) -> String {
+    let position = comment
+        .at_ms
+        .map(text::duration)
+        .or(comment.message.map(|seq| format!("#{seq}")));
+    let position = position
+        .map(|position| format!("[{position}] "))
+        .unwrap_or_default();
+    format!("{position}{} ({})", comment.text, comment.by)
+}

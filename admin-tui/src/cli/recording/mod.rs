@@ -1,0 +1,287 @@
+//! `strowger recording …`: recordings of calls.
+
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+use clap::Subcommand;
+use serde_json::{Value, json};
+use strowger_api::{HoldWish, ReviewWish};
+
+use super::Session;
+use super::crm::customer::with_query;
+use super::listing::{self, Order};
+use crate::client::{Client, Verb, segment};
+use crate::endpoint::Endpoint;
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::render::{self, Output, shape};
+use crate::text::clean;
+
+/// Verbs of recordings.
+#[derive(Debug, Subcommand)]
+pub enum RecordingVerb {
+    /// List recordings, newest first
+    List {
+        /// Maximum rows (default 100, up to 1,000)
+        #[arg(long, value_name = "N")]
+        last: Option<usize>,
+        /// Page back to recordings older than this cursor
+        #[arg(long, value_name = "CURSOR")]
+        before: Option<String>,
+        /// Filter by queue name or prefix
+        #[arg(long, value_name = "NAME")]
+        queue: Option<String>,
+        /// Filter by agent ID, name or prefix
+        #[arg(long, value_name = "AGENT")]
+        agent: Option<String>,
+        /// Earliest start: today, yesterday, 2026-11-22, "2026-11-22 09:00", or 10m for ten minutes ago
+        #[arg(long, value_name = "TIME")]
+        from: Option<String>,
+        /// Latest start (exclusive)
+        #[arg(long, value_name = "TIME")]
+        to: Option<String>,
+        /// Filter by full calling or called number
+        #[arg(long, value_name = "N")]
+        number: Option<String>,
+        /// Order and time.
+        #[command(flatten)]
+        order: Order,
+    },
+    /// Show a recording's duration, gaps and review
+    Show {
+        /// Recording or call ID
+        id: String,
+    },
+    /// Export the audio as WAV or compressed Opus
+    Export {
+        /// Recording or call ID
+        id: String,
+        /// Output file (default rec_….wav or call_….wav); .opus or .ogg selects Opus. Overwritten if it exists
+        file: Option<PathBuf>,
+    },
+    /// Play a recording on a phone; press 4 to rewind or 6 to skip ten seconds
+    Play {
+        /// Recording or call ID
+        id: String,
+        /// Extension to ring
+        #[arg(long, value_name = "EXTENSION")]
+        at: String,
+    },
+    /// Print a browser playback link, valid for one hour without a token
+    Link {
+        /// Recording or call ID
+        id: String,
+    },
+    /// Score a recording and add a comment, visible to its agents
+    #[command(visible_alias = "score")]
+    Mark {
+        /// Recording or call ID
+        id: String,
+        /// Score from 1 (worst) to 5
+        #[arg(value_parser = clap::value_parser!(u8).range(1..=5))]
+        mark: u8,
+        /// Comment
+        #[arg(default_value = "", allow_hyphen_values = true)]
+        text: String,
+    },
+    /// Place a legal hold, exempting the recording from retention until released
+    Hold {
+        /// Recording or call ID
+        id: String,
+    },
+    /// Release a legal hold; normal retention applies again
+    Release {
+        /// Recording or call ID
+        id: String,
+    },
+    /// Delete a recording
+    Remove {
+        /// Recording or call ID
+        id: String,
+    },
+}
+
+fn path(id: &str, part: &str) -> String {
+    format!("/v1/recordings/{}{part}", segment(id))
+}
+
+/// Runs a verb of recordings.
+pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
+    let client = &session.client;
+    match verb {
+        RecordingVerb::List {
+            last,
+            before,
+            queue,
+            agent,
+            from,
+            to,
+            number,
+            order,
+        } => {
+            let time = |text: String| super::call::cdr::moment(&text, jiff::Timestamp::now());
+            let query = [
+                ("last", last.map(|last| last.to_string())),
+                ("before", before),
+                ("queue", queue),
+                ("agent", agent),
+                ("from", from.map(time)),
+                ("to", to.map(time)),
+                ("number", number),
+            ];
+            let path = with_query("/v1/recordings", &query);
+            order.check(&shape::RECORDING)?;
+            listing::shown(&order, || {
+                let mut rows: Vec<Value> = client.get(&path)?;
+                let most = last
+                    .unwrap_or(limits::RECORDS_USUAL)
+                    .min(limits::RECORDS_PAGE);
+                let oldest = rows.last().filter(|_| rows.len() >= most && !order.watch);
+                if let Some(cursor) = oldest.and_then(|row| row["cursor"].as_str()) {
+                    let next = format!("for older recordings, use --before {}", clean(cursor));
+                    listing::tell_of_cut(session.output, last.map(|_| most), &next);
+                }
+                order.apply(&shape::RECORDING, &mut rows);
+                session.localise(&shape::RECORDING, &mut rows);
+                Ok(render::list(session.output, &shape::RECORDING, &rows))
+            })
+        }
+        RecordingVerb::Show { id } => session.show("/v1/recordings", &id, &shape::RECORDING),
+        RecordingVerb::Export { id, file } => {
+            let file = file.unwrap_or_else(|| PathBuf::from(format!("{id}.wav")));
+            export(session, &id, &file)
+        }
+        RecordingVerb::Play { id, at } => {
+            client.post(&path(&id, "/play"), &json!({ "at": at }))?;
+            session.print("done\n")
+        }
+        RecordingVerb::Link { id } => link(session, &id),
+        RecordingVerb::Mark { id, mark, text } => {
+            let wish = ReviewWish { mark, text };
+            client.send(Verb::Put, &path(&id, "/review"), Some(&wish))?;
+            session.print("done\n")
+        }
+        RecordingVerb::Hold { id } => hold(session, &id, true),
+        RecordingVerb::Release { id } => hold(session, &id, false),
+        RecordingVerb::Remove { id } => {
+            client.send(Verb::Delete, &path(&id, ""), None::<&()>)?;
+            session.print("done\n")
+        }
+    }
+}
+
+fn hold(session: &Session, id: &str, on: bool) -> Result<Exit, Failure> {
+    let wish = HoldWish { on };
+    let held = session
+        .client
+        .send(Verb::Put, &path(id, "/hold"), Some(&wish));
+    held.and_then(|_| session.print("done\n"))
+}
+
+/// The part of the interface that gives the sound as the name of a file says.
+fn sound_for(file: &Path) -> &'static str {
+    let ending = file.extension().unwrap_or_default();
+    let is_opus = ["opus", "ogg"]
+        .iter()
+        .any(|one| ending.eq_ignore_ascii_case(one));
+    if is_opus {
+        "/sound?format=opus"
+    } else {
+        "/sound"
+    }
+}
+
+fn export(session: &Session, id: &str, file: &Path) -> Result<Exit, Failure> {
+    write_sound(session, &path(id, sound_for(file)), file)
+}
+
+/// Writes the sound at a path of the interface into a file. It gets its name when all has come, so that a
+/// refusal costs no file that was there.
+pub(super) fn write_sound(session: &Session, wanted: &str, file: &Path) -> Result<Exit, Failure> {
+    let unwritten = |error: std::io::Error| Failure::Unwritten {
+        what: file.display().to_string(),
+        why: error.to_string(),
+        next: "choose a writable directory".to_owned(),
+    };
+    let mut part = file.as_os_str().to_owned();
+    part.push(".part");
+    let mut sound = std::fs::File::create(&part).map_err(unwritten)?;
+    let copied = session.client.download(wanted, &mut sound);
+    let named = copied.and_then(|damaged_ms| {
+        std::fs::rename(&part, file)
+            .map(|()| damaged_ms)
+            .map_err(unwritten)
+    });
+    if named.is_err() {
+        let _ = std::fs::remove_file(&part);
+    }
+    let damaged_ms = named?;
+    if damaged_ms > 0 {
+        eprintln!(
+            "SW0466: {} is incomplete: {damaged_ms} ms of damaged audio were replaced by silence; see `strowger explain SW0466`",
+            file.display()
+        );
+        return Ok(Exit::Refused);
+    }
+    session.print(&format!("{}\n", file.display()))
+}
+
+/// Makes a link to a recording, or to that of a call, as others reach it. Returns it with the time when it ends.
+pub fn link_to_recording(client: &Client, id: &str) -> Result<(String, Value), Failure> {
+    let made: Value = client.post(&path(id, "/link"), &json!({}))?;
+    let node = reached_by_others(client);
+    let link = node.url(made["path"].as_str().unwrap_or_default());
+    Ok((link, made["expires_at"].clone()))
+}
+
+fn link(session: &Session, id: &str) -> Result<Exit, Failure> {
+    let (url, expires_at) = link_to_recording(&session.client, id)?;
+    match session.output {
+        // Only the link, so that it can be copied.
+        Output::Table => session.print(&format!("{}\n", crate::text::clean(&url))),
+        Output::Json | Output::Csv => {
+            let link = json!({ "url": url, "expires_at": expires_at });
+            session.one(&shape::RECORDING_LINK, &link)
+        }
+    }
+}
+
+/// A node as people at other machines reach it. On a machine of the exchange this program talks to 127.0.0.1,
+/// which is of no use to them. A link works at every node.
+pub(super) fn reached_by_others(client: &Client) -> Endpoint {
+    let own = client.endpoint(client.attached());
+    if !own.is_loopback() {
+        return own;
+    }
+    let nodes = client.get::<Vec<Value>>("/v1/nodes").unwrap_or_default();
+    let mut up = nodes.iter().filter(|node| node["state"] == "up");
+    let address = up.find_map(|node| {
+        let address: IpAddr = node["address"].as_str()?.parse().ok()?;
+        (!address.is_loopback()).then_some(address)
+    });
+    match address {
+        Some(address) => Endpoint {
+            tls: true,
+            host: address.to_string(),
+            ..own
+        },
+        None => own,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn name_of_the_file_says_its_form() {
+        for (name, wanted) in [
+            ("call.opus", "/sound?format=opus"),
+            ("calls/one.OGG", "/sound?format=opus"),
+            ("call.wav", "/sound"),
+            ("opus", "/sound"),
+        ] {
+            assert_eq!(sound_for(Path::new(name)), wanted, "{name}");
+        }
+    }
+}

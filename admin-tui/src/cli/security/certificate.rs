@@ -1,0 +1,52 @@
+//! `strowger certificate …`: the TLS certificate of the public DNS name.
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+use strowger_api::CertificateUpload;
+
+use crate::cli::Session;
+use crate::client::Verb;
+use crate::endpoint::read_small;
+use crate::error::{Exit, Failure};
+use crate::render::shape;
+
+const PATH: &str = "/v1/certificate";
+
+/// Verbs of the certificate.
+#[derive(Debug, Subcommand)]
+pub enum CertificateVerb {
+    /// Show the installed certificate
+    Show,
+    /// Install or replace the certificate on all nodes, without dropping calls
+    Install {
+        /// PEM file with the certificate and its intermediates, such as fullchain.pem
+        certificate: PathBuf,
+        /// PEM file with the private key
+        key: PathBuf,
+    },
+    /// Remove the certificate from all nodes
+    Remove,
+}
+
+/// Runs a verb of the certificate.
+pub fn run(session: &Session, verb: CertificateVerb) -> Result<Exit, Failure> {
+    match verb {
+        CertificateVerb::Show => {}
+        CertificateVerb::Install { certificate, key } => {
+            let upload = CertificateUpload {
+                certificate: read_small(&certificate)?,
+                key: read_small(&key)?,
+            };
+            session.client.send(Verb::Put, PATH, Some(&upload))?;
+        }
+        CertificateVerb::Remove => {
+            session.client.send(Verb::Delete, PATH, None::<&()>)?;
+            return session.print("certificate removed\n");
+        }
+    }
+    session.one(
+        &shape::CERTIFICATE,
+        &session.client.get::<serde_json::Value>(PATH)?,
+    )
+}

@@ -1,0 +1,271 @@
+//! `strowger login URL`: stores what a user needs to reach a cluster from another machine: the URLs
+//! of its nodes, the certificate of its CA, and a session or access token.
+//!
+//! The certificate comes from the node itself, so a person compares its fingerprint first. The
+//! password or token is sent only to a node with a certificate of that CA, and nothing is stored before a node
+//! has answered.
+
+use std::io::{self, BufRead, IsTerminal, Read};
+
+use crossterm::event::{Event, KeyCode, KeyModifiers, read};
+use crossterm::terminal::{disable_raw_mode, enable_raw_mode};
+use rustls_pki_types::CertificateDer;
+use serde_json::json;
+use sha2::{Digest, Sha256};
+use strowger_api::LoginRequest;
+
+use crate::cli::Session;
+use crate::client::Client;
+use crate::endpoint::{self, Access, Endpoint, Token};
+use crate::error::{Exit, Failure};
+use crate::files::{self, Files};
+use crate::render::{self, Output};
+use crate::{limits, nodes, text, tls};
+
+/// The node to log in at.
+#[derive(Debug, clap::Args)]
+pub struct LoginArgs {
+    /// URL of a node, such as https://192.0.2.11:8080
+    pub url: String,
+    /// Log in as this user; the password and TOTP code are prompted for, or read as lines from stdin
+    #[arg(long, value_name = "NAME")]
+    pub user: Option<String>,
+    /// SHA-256 fingerprint of the cluster CA; prompts for confirmation if omitted
+    #[arg(long, value_name = "DIGITS")]
+    pub fingerprint: Option<String>,
+}
+
+/// The error with which a node asks for the second factor.
+const TOTP_REQUIRED: &str = "SW0751";
+
+/// Asks for what the command line does not say, checks it and stores it. `given` are the files that it names.
+pub fn run(output: Output, given: &Files, login: &LoginArgs) -> Result<Exit, Failure> {
+    let endpoint = Endpoint::parse(&login.url)?;
+    let roots = match &given.ca {
+        _ if !endpoint.tls => Vec::new(),
+        Some(file) => endpoint::read_roots(file)?,
+        None => vec![trusted(&endpoint, login.fingerprint.as_deref())?],
+    };
+    let connect = |token| {
+        let access = Access {
+            endpoints: vec![endpoint.clone()],
+            token,
+            token_file: None,
+            roots: roots.clone(),
+        };
+        Client::new(access, limits::ANSWER_TIMEOUT)
+    };
+    let mut user = login.user.clone();
+    if user.is_none() && given.token.is_none() && io::stdin().is_terminal() {
+        eprint!("User name (empty to enter a token): ");
+        user = Some(read_line()?).filter(|name| !name.is_empty());
+    }
+    let token = match (&user, &given.token) {
+        (Some(user), _) => start_session(&connect(None)?, user)?,
+        (None, Some(file)) => endpoint::read_token(file)?,
+        (None, None) => ask_token()?,
+    };
+    let client = connect(Some(token.clone()))?;
+    // The given one comes first, and the others are for when it is down.
+    let nodes = nodes::found(&client, limits::ANSWER_TIMEOUT)?;
+    let urls: Vec<String> = nodes.iter().map(ToString::to_string).collect();
+    let folder = files::store(&urls, &token, user.as_deref(), &roots)?;
+    if user.is_some() && given.token.is_some() {
+        eprintln!("note: --token-file and STROWGER_TOKEN_FILE take precedence over this login");
+    }
+    let folder = folder.display();
+    let answer = match output {
+        Output::Table => {
+            let line = format!(
+                "logged in to {}; credentials saved in {folder}",
+                urls.join(", ")
+            );
+            format!("{}\n", text::clean(&line))
+        }
+        Output::Json | Output::Csv => {
+            render::json(&json!({ "api": urls, "folder": folder.to_string() }))
+        }
+    };
+    let printed = render::print(&answer);
+    printed.map_err(|error| Failure::Terminal {
+        why: format!("cannot write to stdout: {error}"),
+    })?;
+    Ok(Exit::Done)
+}
+
+/// Ends the session in use, and deletes it if `strowger login` saved it.
+pub fn logout(session: &Session) -> Result<Exit, Failure> {
+    match session.client.post("/v1/logout", &json!({})) {
+        Ok(_)
+        | Err(Failure::Answered {
+            status: Some(401), ..
+        }) => {}
+        Err(failure) => return Err(failure),
+    }
+    files::forget(session.client.access().token_file.as_deref())?;
+    super::user::print_done(session, &json!({}))
+}
+
+fn start_session(client: &Client, user: &str) -> Result<Token, Failure> {
+    let mut request = LoginRequest {
+        user: user.to_owned(),
+        password: ask_secret("Password")?,
+        code: None,
+    };
+    let answer = match client.post("/v1/login", &request) {
+        Err(Failure::Answered { problem, .. }) if problem.code == TOTP_REQUIRED => {
+            request.code = Some(ask_secret("TOTP code")?).filter(|code| !code.is_empty());
+            client.post("/v1/login", &request)?
+        }
+        other => other?,
+    };
+    Token::parse(answer["token"].as_str().unwrap_or_default()).map_err(|why| Failure::Garbled {
+        url: client.endpoint(0).to_string(),
+        why: format!("invalid token: {why}"),
+    })
+}
+
+/// Prompts without echo, or reads a line from a pipe.
+fn ask_secret(prompt: &str) -> Result<String, Failure> {
+    if !io::stdin().is_terminal() {
+        return read_line();
+    }
+    typed(prompt).map_err(|error| unanswered(&error))
+}
+
+fn read_line() -> Result<String, Failure> {
+    let mut line = String::new();
+    let read = io::stdin()
+        .lock()
+        .take(limits::SECRET_BYTES_MAX)
+        .read_line(&mut line);
+    read.map_err(|error| unanswered(&error))?;
+    Ok(line.trim_end_matches(['\r', '\n']).to_owned())
+}
+
+/// The certificate of the CA that a node presents, once its fingerprint was compared.
+fn trusted(endpoint: &Endpoint, known: Option<&str>) -> Result<CertificateDer<'static>, Failure> {
+    let authority = tls::authority_of(endpoint)?;
+    let found = fingerprint(&authority);
+    let is_right = match known {
+        Some(known) => digits(known) == digits(&found),
+        None if files::is_saved_ca(&authority) => true,
+        None if io::stdin().is_terminal() => agreed(endpoint, &found)?,
+        None => {
+            return Err(Failure::Usage {
+                what: format!(
+                    "cannot confirm the CA fingerprint of {endpoint} without a terminal: {found}"
+                ),
+                next: "pass the expected value with --fingerprint, or ca.pem with --ca-file"
+                    .to_owned(),
+            });
+        }
+    };
+    if is_right {
+        return Ok(authority);
+    }
+    let url = endpoint.to_string();
+    Err(Failure::Untrusted { url, found })
+}
+
+/// The SHA-256 fingerprint of a certificate, as nodes write it into `ca.pem`.
+fn fingerprint(certificate: &[u8]) -> String {
+    let bytes = Sha256::digest(certificate);
+    let pairs: Vec<String> = bytes.iter().map(|byte| format!("{byte:02X}")).collect();
+    pairs.join(":")
+}
+
+/// A fingerprint without colons, in small letters. Words before it are left out.
+fn digits(fingerprint: &str) -> String {
+    let last = fingerprint.trim().rsplit([' ', '=']).next();
+    let digits = last.unwrap_or_default().chars().filter(|c| *c != ':');
+    digits.map(|c| c.to_ascii_lowercase()).collect()
+}
+
+fn agreed(endpoint: &Endpoint, found: &str) -> Result<bool, Failure> {
+    eprintln!(
+        "The CA of {endpoint} has the fingerprint\n  \
+         {found}\n\
+         Compare it with the first line of ca.pem in any node's data directory."
+    );
+    eprint!("Does it match? [yes/no] ");
+    let mut answer = String::new();
+    let stdin = io::stdin().lock();
+    let read = stdin
+        .take(limits::ANSWER_LETTERS_MAX)
+        .read_line(&mut answer);
+    read.map_err(|error| unanswered(&error))?;
+    Ok(matches!(answer.trim(), "yes" | "y"))
+}
+
+fn unanswered(error: &io::Error) -> Failure {
+    Failure::Terminal {
+        why: format!("cannot read input: {error}"),
+    }
+}
+
+/// The token from a pipe, or typed without being shown.
+fn ask_token() -> Result<Token, Failure> {
+    let mut text = String::new();
+    let stdin = io::stdin();
+    let read = if stdin.is_terminal() {
+        typed("Token").map(|typed| text = typed)
+    } else {
+        let mut piped = stdin.lock().take(limits::SECRET_BYTES_MAX);
+        piped.read_to_string(&mut text).map(|_| ())
+    };
+    read.map_err(|error| unanswered(&error))?;
+    Token::parse(&text).map_err(|why| Failure::Usage {
+        what: format!("invalid token: {why}"),
+        next: "enter the contents of admin.token, or use --token-file or --user".to_owned(),
+    })
+}
+
+fn typed(prompt: &str) -> io::Result<String> {
+    enable_raw_mode()?;
+    eprint!("{prompt}: ");
+    let typed = keys();
+    disable_raw_mode()?;
+    eprintln!();
+    typed
+}
+
+fn keys() -> io::Result<String> {
+    let mut text = String::new();
+    loop {
+        let Event::Key(key) = read()? else { continue };
+        match key.code {
+            KeyCode::Enter => return Ok(text),
+            KeyCode::Char('c' | 'd') if key.modifiers.contains(KeyModifiers::CONTROL) => {
+                return Err(io::ErrorKind::Interrupted.into());
+            }
+            KeyCode::Char(letter) if (text.len() as u64) < limits::SECRET_BYTES_MAX => {
+                text.push(letter);
+            }
+            KeyCode::Backspace => {
+                text.pop();
+            }
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fingerprints_are_compared_by_their_digits() {
+        let found = fingerprint(b"abc");
+        assert!(found.starts_with("BA:78:16:BF:"), "{found}");
+        for same in [
+            found.clone(),
+            found.replace(':', "").to_lowercase(),
+            format!("sha256 Fingerprint={found}\n"),
+            format!("SHA-256 fingerprint: {found}"),
+        ] {
+            assert_eq!(digits(&same), digits(&found));
+        }
+        assert_ne!(digits(""), digits(&found));
+    }
+}

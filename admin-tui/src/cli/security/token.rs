@@ -1,0 +1,221 @@
+//! `strowger token …` and `strowger audit`: access tokens, and who gave which command.
+
+use std::fs::OpenOptions;
+use std::io::{self, Write};
+use std::path::Path;
+
+use clap::Subcommand;
+use serde_json::Value;
+use strowger_api::{AdminToken, TokenWish};
+
+use crate::cli::Session;
+use crate::cli::call::cdr::moment;
+use crate::cli::crm::customer::with_query;
+use crate::client::{Verb, segment};
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::render::{self, Output, shape};
+
+/// Verbs of access tokens.
+#[derive(Debug, Subcommand)]
+pub enum TokenVerb {
+    /// Create a token; its secret is shown only once
+    Create {
+        /// Token role
+        #[arg(long, value_name = "ROLE", value_parser = ["admin", "supervisor", "agent", "reader"])]
+        role: String,
+        /// User or application name, shown in the audit log
+        #[arg(long, value_name = "NAME")]
+        name: Option<String>,
+        /// Agent the token belongs to; required with --role agent
+        #[arg(long, value_name = "ID")]
+        agent: Option<String>,
+        /// Scope a supervisor or reader to this queue; repeatable
+        #[arg(long = "queue", value_name = "NAME")]
+        queues: Vec<String>,
+        /// Scope the token to this client; with the role admin, it administers only that client
+        #[arg(long, value_name = "NAME", conflicts_with = "queues")]
+        client: Option<String>,
+        /// Lifetime in days; by default the token is valid until revoked
+        #[arg(long, value_name = "N")]
+        days: Option<u64>,
+    },
+    /// List tokens, without their secrets
+    List,
+    /// Revoke a token immediately on all nodes
+    Revoke {
+        /// Token ID or name
+        id: String,
+    },
+    /// Rotate the admin token, revoking the old one on all nodes
+    #[command(visible_alias = "rotate-admin")]
+    RenewAdmin,
+}
+
+/// Selects commands of the audit trail.
+#[derive(Debug, clap::Args)]
+pub struct AuditArgs {
+    /// Optional; accepted for consistency with other commands
+    #[arg(value_name = "list", value_parser = ["list"], hide = true)]
+    _list: Option<String>,
+    /// List security findings in the configuration instead
+    #[arg(long, conflicts_with_all = ["last", "from", "to", "by"])]
+    pub findings: bool,
+    /// Show the latest N entries (default 100)
+    #[arg(long, value_name = "N")]
+    pub last: Option<usize>,
+    /// Start time: 2026-11-22, RFC 3339, or 10m for ten minutes ago
+    #[arg(long, value_name = "TIME")]
+    pub from: Option<String>,
+    /// End time (exclusive)
+    #[arg(long, value_name = "TIME")]
+    pub to: Option<String>,
+    /// Filter by token name or ID
+    #[arg(long, value_name = "NAME")]
+    pub by: Option<String>,
+}
+
+/// Runs a verb of tokens.
+pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
+    match verb {
+        TokenVerb::Create {
+            role,
+            name,
+            agent,
+            queues,
+            client,
+            days,
+        } => {
+            let wish = TokenWish {
+                role,
+                name: name.unwrap_or_default(),
+                agent,
+                queues,
+                client,
+                days,
+            };
+            let made = session.client.post("/v1/tokens", &wish)?;
+            match session.output {
+                // Print only the token, so that it can be sent into a file.
+                Output::Table => session.print(&format!("{}\n", word(&made, "token"))),
+                Output::Json | Output::Csv => session.one(&shape::NEW_TOKEN, &made),
+            }
+        }
+        TokenVerb::List => session.list("/v1/tokens", &shape::TOKEN),
+        TokenVerb::Revoke { id } => {
+            let path = format!("/v1/tokens/{}", segment(&id));
+            session.client.send(Verb::Delete, &path, None::<&()>)?;
+            session.print("done\n")
+        }
+        TokenVerb::RenewAdmin => renew(session),
+    }
+}
+
+/// A text field, made safe for the terminal.
+pub(crate) fn word(item: &Value, field: &str) -> String {
+    let word = item.get(field).and_then(Value::as_str).unwrap_or_default();
+    crate::text::clean(word).into_owned()
+}
+
+/// Replaces the admin token, also in the file that this command read the old one from.
+fn renew(session: &Session) -> Result<Exit, Failure> {
+    let file = session.client.access().token_file.as_deref();
+    let answer = session
+        .client
+        .post("/v1/tokens/renew-admin", &serde_json::json!({}))?;
+    let new: AdminToken = serde_json::from_value(answer.clone()).map_err(|error| {
+        let client = &session.client;
+        Failure::Garbled {
+            url: client.endpoint(client.attached()).to_string(),
+            why: error.to_string(),
+        }
+    })?;
+    let written = match file.filter(|_| new.was_used) {
+        Some(file) => replace(file, &new.token).map_err(|error| (file, error)),
+        None => Ok(()),
+    };
+    if session.output != Output::Table {
+        return session.one(&shape::ADMIN_TOKEN, &answer);
+    }
+    match written {
+        Ok(()) => session.print("done\n"),
+        Err((file, error)) => {
+            let file = file.display().to_string();
+            eprintln!(
+                "cannot write {} ({error}); save this token there manually:",
+                crate::text::clean(&file)
+            );
+            session.print(&format!("{}\n", crate::text::clean(&new.token)))
+        }
+    }
+}
+
+/// Writes the new token over the old one. The file keeps its owner and its rights, since it may
+/// belong to the daemon's user.
+fn replace(file: &Path, token: &str) -> io::Result<()> {
+    let line = format!("{token}\n");
+    if std::fs::read_to_string(file)? == line {
+        // The node of this machine was faster.
+        return Ok(());
+    }
+    let mut open = OpenOptions::new().write(true).open(file)?;
+    open.write_all(line.as_bytes())?;
+    open.set_len(line.len() as u64)
+}
+
+/// Lists commands of people and programs, newest first, read page by page.
+pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
+    if asked.findings {
+        return session.list("/v1/audit/findings", &shape::AUDIT_FINDING);
+    }
+    let now = jiff::Timestamp::now();
+    let time = |text: &Option<String>| text.as_deref().map(|text| moment(text, now));
+    let wanted = asked.last.unwrap_or(limits::RECORDS_USUAL);
+    let mut entries: Vec<Value> = Vec::new();
+    let mut before = None;
+    let mut more = true;
+    while more && entries.len() < wanted {
+        let page = (wanted - entries.len()).min(limits::RECORDS_PAGE);
+        let query = [
+            ("last", Some(page.to_string())),
+            ("before", before),
+            ("from", time(&asked.from)),
+            ("to", time(&asked.to)),
+            ("by", asked.by.clone()),
+        ];
+        let found: Vec<Value> = session.client.get(&with_query("/v1/audit", &query))?;
+        more = found.len() == page;
+        before = found.last().map(|last| word(last, "cursor"));
+        entries.extend(found);
+    }
+    session.localise(&shape::AUDIT, &mut entries);
+    // Programs that asked for a number know that there may be more.
+    if more && asked.last.is_none() {
+        match session.output {
+            Output::Json => {
+                crate::cli::listing::tell_of_cut(Output::Json, None, "use --last N for more")
+            }
+            Output::Table | Output::Csv => {
+                eprintln!("showing the latest {wanted}; use --last N for more")
+            }
+        }
+    }
+    session.print(&render::list(session.output, &shape::AUDIT, &entries))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_token_replaces_the_old_one_in_its_file() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = folder.path().join("admin.token");
+        std::fs::write(&file, "a longer old token\n\n").expect("written");
+        for _ in 0..2 {
+            replace(&file, "new").expect("replaced");
+            assert_eq!(std::fs::read_to_string(&file).expect("there"), "new\n");
+        }
+        assert!(replace(&folder.path().join("missing"), "new").is_err());
+    }
+}

@@ -1,0 +1,124 @@
+//! `strowger user …`: login accounts, invitations and hot desking PINs.
+
+use clap::Subcommand;
+use serde_json::{Value, json};
+use strowger_api::{AgentPin, NewUser};
+
+use super::token::word;
+use crate::cli::Session;
+use crate::client::{Verb, segment};
+use crate::error::{Exit, Failure};
+use crate::render::{Output, shape};
+
+/// Subcommands of `user`.
+#[derive(Debug, Subcommand)]
+pub enum UserVerb {
+    /// Add a user and print the invitation link
+    Add {
+        /// Login name, such as amy or amy@example.com
+        name: String,
+        /// The user's role
+        #[arg(long, default_value = "agent", value_parser = ["admin", "supervisor", "agent", "reader"])]
+        role: String,
+        /// Agent id for the role agent; defaults to the login name
+        #[arg(long, value_name = "ID")]
+        agent: Option<String>,
+        /// Agent number for hot desking; assigned if omitted
+        #[arg(long, value_name = "DIGITS")]
+        number: Option<String>,
+        /// Limit a supervisor or reader to this queue; repeatable
+        #[arg(long = "queue", value_name = "NAME")]
+        queues: Vec<String>,
+        /// Limit the user to this client
+        #[arg(long, value_name = "NAME")]
+        client: Option<String>,
+    },
+    /// List users
+    List,
+    /// Discard a user's credentials and sessions, and print a new invitation link
+    Reset {
+        /// Login name
+        name: String,
+    },
+    /// Generate and print a new hot desking PIN for an agent
+    Pin {
+        /// Login name
+        name: String,
+    },
+    /// End all sessions of a user, and sign the agent out
+    Logout {
+        /// Login name
+        name: String,
+    },
+    /// Remove a user and end their sessions
+    Remove {
+        /// Login name
+        name: String,
+    },
+}
+
+/// Runs a subcommand.
+pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
+    let client = &session.client;
+    let path = |name: &str, action: &str| format!("/v1/users/{}{action}", segment(name));
+    let changed = match verb {
+        UserVerb::List => return session.list("/v1/users", &shape::USER),
+        UserVerb::Add {
+            name,
+            role,
+            agent,
+            number,
+            queues,
+            client: company,
+        } => {
+            let user = NewUser {
+                name,
+                role,
+                agent,
+                queues,
+                client: company,
+                agent_number: number,
+            };
+            return print_invitation(session, &client.post("/v1/users", &user)?);
+        }
+        UserVerb::Reset { name } => {
+            return print_invitation(session, &client.post(&path(&name, "/reset"), &json!({}))?);
+        }
+        UserVerb::Pin { name } => {
+            let answer = client.send(
+                Verb::Put,
+                &path(&name, "/pin"),
+                Some(&AgentPin { pin: None }),
+            )?;
+            return match session.output {
+                Output::Table => session.print(&format!("{}\n", word(&answer, "pin"))),
+                Output::Json | Output::Csv => session.one(&shape::AGENT_PIN, &answer),
+            };
+        }
+        UserVerb::Logout { name } => client.post(&path(&name, "/logout"), &json!({}))?,
+        UserVerb::Remove { name } => client.send(Verb::Delete, &path(&name, ""), None::<&()>)?,
+    };
+    print_done(session, &changed)
+}
+
+/// Confirms a change that has no result.
+pub(crate) fn print_done(session: &Session, answer: &Value) -> Result<Exit, Failure> {
+    match session.output {
+        Output::Json => session.print(&crate::render::json(answer)),
+        Output::Table | Output::Csv => session.print("done\n"),
+    }
+}
+
+/// Prints only the link to stdout, so that it can be piped.
+fn print_invitation(session: &Session, invitation: &Value) -> Result<Exit, Failure> {
+    if session.output != Output::Table {
+        return session.one(&shape::USER_INVITATION, invitation);
+    }
+    let [user, expiry, number] =
+        ["user", "expires_at", "agent_number"].map(|field| word(invitation, field));
+    if !number.is_empty() {
+        eprintln!("Agent number for hot desking: {number}");
+    }
+    eprintln!("Send this single-use link to {user}; it expires on {expiry:.10}:");
+    session.print(&format!("{}\n", word(invitation, "link")))
+}

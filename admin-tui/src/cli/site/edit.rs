@@ -1,0 +1,348 @@
+//! Configuration changes without a site file: `site get|set|add|remove`, their shorthands and queue membership.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use base64::Engine;
+use serde_json::{Value, json};
+use strowger_api::{Agent, EditOp, NewLoan, SITE_FILE_KEYS, SiteEdit, SiteEdits, SiteObjects};
+
+use crate::cli::Session;
+use crate::client::{Verb, segment};
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, Shape, shape};
+use crate::{limits, text};
+
+/// Keys whose entries have paths of their own, such as `agent.a1.skills.french`.
+const TABLE_KEYS: [&str; 4] = ["skills", "capacity", "keys", "retry"];
+
+const SETTING: Shape = Shape {
+    table: &[("NAME", "name"), ("KEY", "key"), ("VALUE", "value")],
+    csv: &["name", "key", "value"],
+    sort_aliases: &[],
+};
+
+/// Options of every configuration change.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub struct ChangeOptions {
+    /// Validate and show the diff without applying
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Fail unless this configuration version is still active
+    #[arg(long, value_name = "VERSION")]
+    pub base: Option<u64>,
+    /// Do not ask for confirmation of removals
+    #[arg(long, short)]
+    pub yes: bool,
+}
+
+/// An object and values for its keys.
+#[derive(Debug, clap::Args)]
+pub struct ObjectArgs {
+    /// Name, ID or number; HOURS:DATE for a holiday
+    name: String,
+    /// Site file keys, such as queues=sales,support; an empty value restores the default
+    #[arg(value_name = "KEY=VALUE", value_parser = assignment)]
+    values: Vec<(String, String)>,
+    #[command(flatten)]
+    options: ChangeOptions,
+}
+
+// Shorthands for one section. A doc comment would replace the help of the commands that flatten it.
+#[derive(Debug, clap::Subcommand)]
+pub enum ObjectVerb {
+    /// Add one to the site configuration
+    Add(ObjectArgs),
+    /// Change its settings
+    Set(ObjectArgs),
+    /// Remove one from the site configuration
+    Remove {
+        /// Name, ID or number
+        name: String,
+        #[command(flatten)]
+        options: ChangeOptions,
+    },
+}
+
+#[derive(Debug, clap::Subcommand)]
+pub enum EditVerb {
+    /// Show the settings that you may change
+    Get {
+        /// Section, such as agent, extension, queue, number, hours, holiday or menu
+        section: String,
+        /// Only this object
+        name: Option<String>,
+    },
+    /// Change settings, all in one new version
+    Set {
+        /// For example queue.main.ring_s=20; an empty value restores the default
+        #[arg(value_name = "SECTION.NAME.KEY=VALUE", required = true, value_parser = setting)]
+        settings: Vec<SiteEdit>,
+        #[command(flatten)]
+        options: ChangeOptions,
+    },
+    /// Add an object, such as a holiday or an IVR menu
+    Add {
+        /// Site file section
+        section: String,
+        #[command(flatten)]
+        object: ObjectArgs,
+    },
+    /// Remove an object
+    Remove {
+        /// Site file section
+        section: String,
+        /// Name, ID or number; HOURS:DATE for a holiday
+        name: String,
+        #[command(flatten)]
+        options: ChangeOptions,
+    },
+}
+
+fn assignment(text: &str) -> Result<(String, String), String> {
+    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
+    Ok((key.trim().to_owned(), value.to_owned()))
+}
+
+/// Parses `SECTION.NAME.KEY=VALUE`. A name may contain dots.
+fn setting(text: &str) -> Result<SiteEdit, String> {
+    let (path, value) = assignment(text)?;
+    let parts: Vec<&str> = path.split('.').collect();
+    let (section, name, key) = match parts.as_slice() {
+        [section, name @ .., table, entry] if !name.is_empty() && TABLE_KEYS.contains(table) => {
+            (section, name, format!("{table}.{entry}"))
+        }
+        [section, name @ .., key] => (section, name, (*key).to_owned()),
+        _ => {
+            return Err("expected SECTION.NAME.KEY=VALUE, such as queue.main.ring_s=20".to_owned());
+        }
+    };
+    Ok(edit(
+        EditOp::Update,
+        section,
+        &name.join("."),
+        vec![(key, value)],
+    ))
+}
+
+fn edit(op: EditOp, section: &str, name: &str, values: Vec<(String, String)>) -> SiteEdit {
+    SiteEdit {
+        op,
+        section: section.to_owned(),
+        name: name.to_owned(),
+        values: values
+            .into_iter()
+            .map(|(key, value)| (key, value.into()))
+            .collect(),
+    }
+}
+
+pub(crate) fn run(session: &Session, verb: EditVerb) -> Result<Exit, Failure> {
+    match verb {
+        EditVerb::Get { section, name } => get(session, &section, name.as_deref()),
+        EditVerb::Set { settings, options } => send(session, settings, options),
+        EditVerb::Add { section, object } => run_in(session, &section, ObjectVerb::Add(object)),
+        EditVerb::Remove {
+            section,
+            name,
+            options,
+        } => run_in(session, &section, ObjectVerb::Remove { name, options }),
+    }
+}
+
+pub(crate) fn run_in(session: &Session, section: &str, verb: ObjectVerb) -> Result<Exit, Failure> {
+    let (op, object) = match verb {
+        ObjectVerb::Add(object) => (EditOp::Create, object),
+        ObjectVerb::Set(object) if object.values.is_empty() => {
+            return Err(Failure::Usage {
+                what: "no KEY=VALUE specified".to_owned(),
+                next: format!("`strowger site explain {section}` lists the keys"),
+            });
+        }
+        ObjectVerb::Set(object) => (EditOp::Update, object),
+        ObjectVerb::Remove { name, options } => (
+            EditOp::Delete,
+            ObjectArgs {
+                name,
+                values: Vec::new(),
+                options,
+            },
+        ),
+    };
+    send(
+        session,
+        vec![edit(op, section, &object.name, object.values)],
+        object.options,
+    )
+}
+
+pub(crate) fn add_agent(
+    session: &Session,
+    queue: &str,
+    agent: &str,
+    for_s: Option<u64>,
+) -> Result<Exit, Failure> {
+    let Some(for_s) = for_s else {
+        return change_membership(session, EditOp::AddItems, queue, agent);
+    };
+    let loan = NewLoan {
+        queue: queue.to_owned(),
+        agent: agent.to_owned(),
+        for_s,
+    };
+    print_loan(session, &session.client.post("/v1/loans", &loan)?)
+}
+
+/// Ends a loan, a permanent membership, or both.
+pub(crate) fn remove_agent(session: &Session, queue: &str, agent: &str) -> Result<Exit, Failure> {
+    let fetch = || {
+        session
+            .client
+            .get::<Agent>(&format!("/v1/agents/{}", segment(agent)))
+    };
+    if fetch()?.loans.contains_key(queue) {
+        let path = format!("/v1/loans/{}/{}", segment(queue), segment(agent));
+        let answer = session.client.send(Verb::Delete, &path, None::<&()>)?;
+        match fetch() {
+            Ok(agent) if agent.queues.iter().any(|own| own == queue) => {}
+            // A borrowed agent leaves the token's scope with the loan.
+            Ok(_)
+            | Err(Failure::Answered {
+                status: Some(403), ..
+            }) => return print_loan(session, &answer),
+            Err(failure) => return Err(failure),
+        }
+    }
+    change_membership(session, EditOp::RemoveItems, queue, agent)
+}
+
+fn print_loan(session: &Session, queue: &Value) -> Result<Exit, Failure> {
+    if session.output == Output::Table {
+        return session.print("done\n");
+    }
+    session.one(&shape::QUEUE, queue)
+}
+
+fn change_membership(
+    session: &Session,
+    op: EditOp,
+    queue: &str,
+    agent: &str,
+) -> Result<Exit, Failure> {
+    let values = vec![("queues".to_owned(), queue.to_owned())];
+    send(
+        session,
+        vec![edit(op, "agent", agent, values)],
+        ChangeOptions::default(),
+    )
+}
+
+fn send(
+    session: &Session,
+    edits: Vec<SiteEdit>,
+    mut options: ChangeOptions,
+) -> Result<Exit, Failure> {
+    options.yes |= edits.iter().all(|edit| edit.op != EditOp::Delete);
+    let client = session.client.beside(limits::APPLY_TIMEOUT)?;
+    let mut request = edit_request(edits)?;
+    super::change(session, options, |dry_run, base| {
+        (request.dry_run, request.base) = (dry_run, base);
+        client.post("/v1/site/edits", &request)
+    })
+}
+
+/// A request for these edits, with the local files that their values name.
+///
+/// # Errors
+/// Such a file is unreadable or too large.
+pub fn edit_request(edits: Vec<SiteEdit>) -> Result<SiteEdits, Failure> {
+    let mut attachments = BTreeMap::new();
+    for (key, value) in edits.iter().flat_map(|edit| &edit.values) {
+        let path = value.as_str().unwrap_or_default().trim();
+        if SITE_FILE_KEYS.contains(&key.as_str()) && Path::new(path).is_file() {
+            let bytes = super::read_limited(Path::new(path), limits::ATTACHMENTS_BYTES_MAX);
+            let bytes = bytes.map_err(|why| Failure::Attachment {
+                what: format!("cannot read {path}: {why}"),
+                place: key.clone(),
+            })?;
+            attachments.insert(
+                path.to_owned(),
+                base64::engine::general_purpose::STANDARD.encode(bytes),
+            );
+        }
+    }
+    Ok(SiteEdits {
+        edits,
+        attachments,
+        ..SiteEdits::default()
+    })
+}
+
+/// The API path of a section, or of one of its objects.
+pub fn objects_path(section: &str, name: Option<&str>) -> String {
+    let name = name
+        .map(|name| format!("/{}", segment(name)))
+        .unwrap_or_default();
+    format!("/v1/site/objects/{}{name}", segment(section))
+}
+
+/// A value as it is entered on the command line and in forms.
+pub fn setting_text(value: &Value) -> String {
+    let nested = |item: &Value| {
+        if item.is_object() {
+            item.to_string()
+        } else {
+            setting_text(item)
+        }
+    };
+    match value {
+        Value::Null => String::new(),
+        Value::String(value) => text::clean(value).into_owned(),
+        Value::Array(items) => items.iter().map(nested).collect::<Vec<_>>().join(", "),
+        Value::Object(table) => table
+            .iter()
+            .map(|(key, item)| format!("{key}={}", nested(item)))
+            .collect::<Vec<_>>()
+            .join(", "),
+        Value::Bool(_) | Value::Number(_) => value.to_string(),
+    }
+}
+
+fn get(session: &Session, section: &str, name: Option<&str>) -> Result<Exit, Failure> {
+    let found: SiteObjects = session.client.get(&objects_path(section, name))?;
+    if session.output == Output::Json {
+        return session.print(&render::json(&json!(found)));
+    }
+    let mut rows = Vec::new();
+    for object in &found.objects {
+        if object.values.is_empty() {
+            rows.push(json!({ "name": object.name }));
+        }
+        for (key, value) in &object.values {
+            rows.push(json!({ "name": object.name, "key": key, "value": setting_text(value) }));
+        }
+    }
+    session.print(&render::list(session.output, &SETTING, &rows))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_allow_dots_in_names() {
+        for (text, name, key, value) in [
+            ("queue.main.skills=lang>=2", "main", "skills", "lang>=2"),
+            ("agent.j.doe.skills.french=3", "j.doe", "skills.french", "3"),
+            ("queue.keys.ring_s=", "keys", "ring_s", ""),
+            ("tenant.timezone=UTC", "", "timezone", "UTC"),
+        ] {
+            let edit = setting(text).expect("valid");
+            assert_eq!(
+                (edit.name.as_str(), &edit.values[key]),
+                (name, &json!(value))
+            );
+        }
+        assert!(setting("ring_s=20").is_err());
+    }
+}

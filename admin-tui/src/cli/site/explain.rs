@@ -1,0 +1,253 @@
+//! `strowger site explain KEY`: the meaning of a key of the site file. It is read from
+//! `docs/reference/site-file.md`, which is made from the tables that read site files and is part of this program,
+//! so no cluster is needed.
+
+use serde_json::{Value, json};
+use strowger_api::Problem;
+
+use crate::cli::print;
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, shape};
+
+const PAGE: &str = include_str!("../../../../docs/reference/site-file.md");
+
+/// A key of the site file.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Key<'p> {
+    /// Its section, such as `queue`.
+    section: &'p str,
+    name: &'p str,
+    /// The kind of value, with the range of a number behind it.
+    value: String,
+    /// The value that holds if the key is not written.
+    default: String,
+    meaning: String,
+    example: String,
+}
+
+/// Prints the keys that `wanted` names: a section, a key, or a section and a key.
+pub fn run(output: Output, wanted: &str) -> Result<Exit, Failure> {
+    let wanted = wanted.trim_matches(['[', ']', ' ']);
+    let keys = keys();
+    let is_section = keys.iter().any(|key| key.section == wanted);
+    let named = meant(&keys, wanted).into_iter();
+    let named: Vec<Value> = match output {
+        Output::Table if is_section => named.map(Key::line).collect(),
+        _ => named.map(Key::item).collect(),
+    };
+    if named.is_empty() {
+        return Err(unknown(wanted, &keys));
+    }
+    if is_section || output != Output::Table {
+        return print(&render::list(output, &shape::SITE_KEY, &named));
+    }
+    let parts = named
+        .iter()
+        .map(|item| render::one(output, &shape::SITE_KEY, item));
+    print(&parts.collect::<Vec<_>>().join("\n"))
+}
+
+/// The keys of a section with this name, else those of this name. `queue` is a section, and also a key of others.
+fn meant<'k, 'p>(keys: &'k [Key<'p>], wanted: &str) -> Vec<&'k Key<'p>> {
+    let section: Vec<&Key<'p>> = keys.iter().filter(|key| key.section == wanted).collect();
+    if !section.is_empty() {
+        return section;
+    }
+    let is_wanted = |key: &&Key<'_>| match wanted.split_once('.') {
+        Some((section, name)) => key.section == section && key.name == name,
+        None => key.name == wanted,
+    };
+    keys.iter().filter(is_wanted).collect()
+}
+
+impl Key<'_> {
+    fn item(&self) -> Value {
+        let is_range = |range: &str| {
+            let ends = range.split_once(" to ");
+            ends.is_some_and(|(from, to)| from.parse::<u64>().is_ok() && to.parse::<u64>().is_ok())
+        };
+        let range = self.value.rsplit_once(", ");
+        let range = range.filter(|(_, range)| is_range(range));
+        let value = range.map_or(self.value.as_str(), |(value, _)| value);
+        json!({
+            "key": self.name,
+            "section": self.section,
+            "meaning": self.meaning.replace('`', ""),
+            "value": value.replace('`', ""),
+            "range": range.map(|(_, range)| range),
+            "default": self.default.replace('`', ""),
+            "example": self.example,
+        })
+    }
+
+    /// The same for a table of many keys. It has no column for the words that may be written, which can be many: they
+    /// stand behind the meaning, unless that names them all.
+    fn line(&self) -> Value {
+        let mut item = self.item();
+        let mut words = self.value.split('`').skip(1).step_by(2);
+        if !words.all(|word| self.meaning.contains(&format!("`{word}`"))) {
+            let (meaning, words) = (self.meaning.replace('`', ""), self.value.replace('`', ""));
+            item["meaning"] = Value::from(format!("{meaning} ({words})"));
+        }
+        item
+    }
+}
+
+/// All keys of the page, in its order.
+fn keys() -> Vec<Key<'static>> {
+    let mut keys: Vec<Key<'_>> = Vec::new();
+    let (mut section, mut examples) = ("", Vec::new());
+    let mut columns: Vec<&str> = Vec::new();
+    for line in PAGE.lines() {
+        if let Some(heading) = line.strip_prefix("## `") {
+            section = heading.trim_matches(['[', ']', '`']);
+            examples.clear();
+        } else if let Some(rest) = part(line) {
+            // Its keys are written within the value of another key.
+            section = rest.split('`').next().unwrap_or_default();
+            examples.clear();
+        } else if let Some(headings) = line.strip_prefix("| Key |") {
+            columns = headings.split('|').map(str::trim).collect();
+        } else if let Some(row) = line.strip_prefix("| `") {
+            // A cell may have a `|` of its own, which is written `\|`.
+            let row = row.replace("\\|", "\u{0}");
+            let cells = row.split('|').map(|cell| cell.trim().replace('\u{0}', "|"));
+            // The first one has the name.
+            let cells: Vec<String> = cells.skip(1).collect();
+            let cell = |heading: &str| {
+                let place = columns.iter().position(|column| *column == heading)?;
+                cells.get(place).cloned()
+            };
+            let name = line.split('`').nth(1).unwrap_or_default();
+            let is_own = |(key, _): &&(&str, &str)| *key == name;
+            let above = examples.iter().find(is_own);
+            let above = above.map(|(_, line)| (*line).to_owned());
+            let beside = cell("Example").map(|example| example.replace('`', ""));
+            keys.push(Key {
+                section,
+                name,
+                value: cell("Type").unwrap_or_default(),
+                default: cell("Default").unwrap_or_default(),
+                meaning: cell("Description").unwrap_or_default(),
+                example: beside.or(above).unwrap_or_default(),
+            });
+        } else if let Some((key, _)) = line.split_once(" = ") {
+            let example = line.trim_start_matches("# or ");
+            examples.push((key.trim_start_matches("# or "), example));
+        }
+    }
+    keys
+}
+
+/// The rest of a line that begins a table of the parts of a value: its key, and what follows.
+fn part(line: &str) -> Option<&str> {
+    line.strip_prefix("Each entry in `")
+}
+
+fn unknown(wanted: &str, keys: &[Key<'_>]) -> Failure {
+    let name = wanted.rsplit('.').next().unwrap_or(wanted);
+    let stem = name.trim_end_matches("_s").trim_end_matches('s');
+    let is_near = |key: &&Key<'_>| !stem.is_empty() && key.name.contains(stem);
+    let near = keys.iter().filter(is_near).take(5);
+    let near: Vec<String> = near
+        .map(|key| format!("{}.{}", key.section, key.name))
+        .collect();
+    let next = if near.is_empty() {
+        "specify a section, such as queue, to list its keys".to_owned()
+    } else {
+        format!("did you mean {}?", near.join(", "))
+    };
+    Failure::Answered {
+        exit: Exit::NotFound,
+        status: None,
+        problem: Problem {
+            code: "SW0202".to_owned(),
+            what: format!("unknown site file key {wanted}"),
+            place: None,
+            next: Some(next),
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn item(section: &str, name: &str) -> Value {
+        let keys = keys();
+        let mut found = keys
+            .iter()
+            .filter(|key| (key.section, key.name) == (section, name));
+        found.next().expect(name).item()
+    }
+
+    #[test]
+    fn every_key_of_the_page_is_explained() {
+        let rows = PAGE.lines().filter(|line| line.starts_with("| `"));
+        let keys = keys();
+        assert_eq!(keys.len(), rows.count());
+        for key in &keys {
+            let told = [&key.value, &key.default, &key.meaning, &key.example];
+            assert!(told.iter().all(|text| !text.is_empty()), "{key:?}");
+            assert!(!key.section.is_empty() && !key.name.is_empty(), "{key:?}");
+        }
+    }
+
+    #[test]
+    fn a_key_has_meaning_value_default_and_example() {
+        let ring = item("queue", "ring_s");
+        assert_eq!(ring["value"], "seconds");
+        assert_eq!(ring["range"], "1 to 600");
+        assert_eq!(ring["default"], "15");
+        assert_eq!(ring["example"], "ring_s = 15");
+        let meaning = "ring timeout before the call is offered to the next agent";
+        assert_eq!(ring["meaning"], meaning);
+        assert_eq!(item("queue", "name")["range"], Value::Null);
+        assert_eq!(item("extension", "file")["example"], "file = \"users.csv\"");
+        assert_eq!(item("relax", "after_s")["example"], "after_s = 20");
+        let first = item("queue", "callback_first");
+        assert_eq!(first["value"], "customer or agent");
+        assert_eq!(first["range"], Value::Null);
+        let skills = item("queue", "skills")["meaning"].to_string();
+        assert!(skills.contains("(tv | radio)"), "{skills}");
+    }
+
+    #[test]
+    fn list_of_a_section_has_the_words_that_may_be_written() {
+        let keys = keys();
+        let told = |wanted: &str| -> String {
+            let lines: Vec<Value> = meant(&keys, wanted).into_iter().map(Key::line).collect();
+            lines[0]["meaning"].to_string()
+        };
+        let record = told("queue.record");
+        assert!(record.contains("(always, on-demand or never)"), "{record}");
+        let pace = told("campaign.pace");
+        assert_eq!(pace.matches("progressive").count(), 1, "{pace}");
+        let ring = item("queue", "ring_s");
+        assert_eq!(told("queue.ring_s"), ring["meaning"].to_string());
+    }
+
+    #[test]
+    fn name_of_a_section_explains_the_section() {
+        let keys = keys();
+        for section in ["queue", "trunk", "extension"] {
+            let own = meant(&keys, section);
+            assert!(own.len() > 5, "{section}");
+            assert!(own.iter().all(|key| key.section == section), "{section}");
+        }
+        assert_eq!(
+            meant(&keys, "ring_s").len(),
+            3,
+            "of queues, ring groups and campaigns"
+        );
+        assert_eq!(meant(&keys, "queue.ring_s").len(), 1);
+    }
+
+    #[test]
+    fn an_unknown_key_suggests_others() {
+        let failure = unknown("queue.rings", &keys());
+        assert_eq!(failure.exit(), Exit::NotFound);
+        let next = failure.problem().next.expect("advice");
+        assert!(next.contains("queue.ring_s"), "{next}");
+    }
+}

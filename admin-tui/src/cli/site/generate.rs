@@ -1,0 +1,577 @@
+//! `strowger site new`: writes the site file of a small company, with comments, so that nobody has
+//! to begin with an empty one. It takes flags, or asks on a terminal if there are none.
+//!
+//! Each fact without a flag has a usual value, or comes from the cluster if one answers. From then
+//! on the file is text for people; this program never reads it again.
+
+mod carrier;
+mod countries;
+pub mod extensions;
+mod presets;
+pub mod service_level;
+mod template;
+mod text;
+
+use std::fs::OpenOptions;
+use std::io::{BufRead, ErrorKind, IsTerminal, Write};
+use std::net::UdpSocket;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use strowger_table::{Locale, Options};
+
+use self::carrier::Carrier;
+use self::countries::Country;
+use self::extensions::People;
+use self::service_level::ServiceLevel;
+use self::template::Template;
+use crate::cli::{Session, print};
+use crate::error::{self, Exit, Failure};
+use crate::render::{self, Output, shape};
+use crate::text::clean;
+
+/// Facts for a new site file.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct NewSite {
+    /// Output file
+    #[arg(default_value = "site.toml")]
+    pub file: PathBuf,
+    /// Company name
+    #[arg(long)]
+    pub name: Option<String>,
+    /// Country, such as DE, CN or 49; sets emergency numbers, number format and time zone
+    #[arg(long)]
+    pub country: Option<String>,
+    /// SIP domain, which phones can use as their server
+    #[arg(long)]
+    pub domain: Option<String>,
+    /// Extension ranges, such as 1001-1020, with passwords generated on apply; or a CSV file, as for
+    /// --extensions-file
+    #[arg(long, value_name = "RANGE,…", value_delimiter = ',')]
+    pub extensions: Vec<String>,
+    /// CSV file or workbook of extensions, such as a FreePBX or 3CX export; existing passwords are preserved
+    #[arg(long, value_name = "FILE", conflicts_with = "extensions")]
+    pub extensions_file: Option<PathBuf>,
+    /// Read a column of that file, given by heading or number, as this field; `COLUMN=-` ignores it. Repeatable
+    #[arg(long, value_name = "COLUMN=FIELD", value_parser = crate::cli::table::mapping)]
+    pub map: Vec<(String, String)>,
+    /// Sheet of that workbook; by default the visible one with matching columns
+    #[arg(long, value_name = "NAME")]
+    pub sheet: Option<String>,
+    /// Text encoding of that file, such as gb18030; auto-detected by default
+    #[arg(long, value_name = "NAME")]
+    pub encoding: Option<String>,
+    /// Main DID, in the format the carrier sends
+    #[arg(long, value_name = "N")]
+    pub number: Option<String>,
+    /// Queue for inbound calls
+    #[arg(long, value_name = "NAME")]
+    pub queue: Option<String>,
+    /// Add the IVR, outcomes, agent script, case type and report of a line of business
+    #[arg(long, value_enum, value_name = "NAME")]
+    pub template: Option<Template>,
+    /// Service level formula: the denominator for calls answered within target
+    #[arg(long, value_enum, value_name = "CALLS")]
+    pub service_level: Option<ServiceLevel>,
+    /// Carrier's SIP server as HOST or HOST:PORT (default 5060); prefix USER@ if it requires registration. Repeat
+    /// to add failover trunks. Or a preset, not tested against the real service: twilio:NAME, telnyx:USER,
+    /// telekom:NUMBER:LOGIN, telekom-companyflex:NUMBER:ID, sipgate:SIP_ID, e1-gateway:IP
+    #[arg(long, value_name = "HOST", value_delimiter = ',')]
+    pub trunk: Vec<String>,
+    /// Service addresses (floating IPs): unused addresses on your network; defaults to the nodes' own addresses
+    #[arg(long, value_name = "IP,…", value_delimiter = ',')]
+    pub address: Vec<String>,
+    /// Overwrite existing files
+    #[arg(long)]
+    pub force: bool,
+}
+
+/// Checked facts, as the file tells them.
+#[derive(Debug)]
+struct Plan {
+    /// Name of the file.
+    file: String,
+    /// The company as its people write it.
+    company: String,
+    /// The same as a name of the site.
+    name: String,
+    domain: String,
+    country: Option<Country>,
+    /// That of the country, or else of the site in force.
+    timezone: Option<String>,
+    people: People,
+    number: String,
+    queue: String,
+    service_level: ServiceLevel,
+    template: Option<Template>,
+    /// Carriers, the first choice first.
+    trunks: Vec<Carrier>,
+    place: Place,
+}
+
+/// Where phones find the exchange.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Place {
+    addresses: Vec<String>,
+    takeover: String,
+}
+
+/// Facts about the cluster, if one answers.
+#[derive(Debug, Default)]
+struct Known {
+    /// The site in force.
+    site: toml::Table,
+    /// The nodes' own addresses.
+    nodes: Vec<String>,
+}
+
+/// Writes the file.
+pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Result<Exit, Failure> {
+    let known = session.map(Known::of).unwrap_or_default();
+    let mut wanted = wanted.clone();
+    let terminals = std::io::stdin().is_terminal() && std::io::stderr().is_terminal();
+    if wanted.is_bare() && terminals && output == Output::Table {
+        // Nobody should answer questions for a file that is refused at the end.
+        if !wanted.force && wanted.file.exists() {
+            return Err(exists(&wanted.file));
+        }
+        wanted.ask(&known, &mut std::io::stdin().lock())?;
+    }
+    let plan = Plan::of(&wanted, &known)?;
+    if plan.name != plan.company {
+        let name = &plan.name;
+        eprintln!("using the name {name}: only letters, digits and . - _ + * # are allowed");
+    }
+    for line in plan.people.report() {
+        eprintln!("{}", clean(&line));
+    }
+    let table = plan.people.table()?;
+    let table = table.map(|text| (beside(&wanted.file, &plan.people_file()), text));
+    let files = [Some(&wanted.file), table.as_ref().map(|(path, _)| path)];
+    if !wanted.force
+        && let Some(file) = files.into_iter().flatten().find(|file| file.exists())
+    {
+        return Err(exists(file));
+    }
+    if let Some((path, text)) = &table {
+        write(path, text, wanted.force, 0o600)?;
+    }
+    write(&wanted.file, &text::of(&plan), wanted.force, 0o644)?;
+    let file = wanted.file.display().to_string();
+    if output != Output::Table {
+        let table = table.map(|(path, _)| path.display().to_string());
+        let done = json!({ "file": file, "extensions_file": table });
+        return print(&render::one(output, &shape::SITE_FILE, &done));
+    }
+    if let Some(serving) = known.tenant("name").filter(|name| *name != plan.name) {
+        let serving = clean(serving);
+        eprintln!("this cluster serves {serving} and rejects a site file with another tenant name");
+    }
+    let file = clean(&file);
+    for (name, carrier) in carrier::named(&plan.trunks) {
+        if let Some(account) = &carrier.account {
+            let (account, secret) = (clean(account), carrier::secret(&name));
+            eprintln!(
+                "save the password for {account} as the only content of {secret}, next to the site file"
+            );
+        }
+    }
+    print(&format!(
+        "created {file}\n  \
+         strowger site check {file}   validate and summarise it\n  \
+         strowger site apply {file}   activate it\n"
+    ))
+}
+
+impl Known {
+    fn of(session: &Session) -> Self {
+        let client = &session.client;
+        let site = client.get::<Value>("/v1/site").ok();
+        let text = site.as_ref().and_then(|site| site.get("text")?.as_str());
+        let nodes = client.get::<Vec<Value>>("/v1/nodes").unwrap_or_default();
+        let address = |node: &Value| node.get("address")?.as_str().map(str::to_owned);
+        Self {
+            site: text
+                .and_then(|text| toml::from_str(text).ok())
+                .unwrap_or_default(),
+            nodes: nodes.iter().filter_map(address).collect(),
+        }
+    }
+
+    fn tenant(&self, key: &str) -> Option<&str> {
+        self.site.get("tenant")?.get(key)?.as_str()
+    }
+
+    /// The domain, if nobody says it, of a company with this name in the site file.
+    fn domain(&self, name: &str) -> String {
+        let known = self.tenant("domain").map(str::to_owned);
+        known.unwrap_or_else(|| usual_domain(name))
+    }
+
+    /// The place of phones and trunks, if nobody says it: that of the site in force, or the nodes'
+    /// own addresses, or that of this machine.
+    fn place(&self) -> Place {
+        let of_site = || {
+            let cluster = self.site.get("cluster")?;
+            let addresses = cluster.get("service_addresses")?.as_array()?;
+            let takeover = cluster.get("takeover").and_then(toml::Value::as_str);
+            Some(Place {
+                addresses: addresses
+                    .iter()
+                    .filter_map(|address| address.as_str().map(str::to_owned))
+                    .collect(),
+                takeover: takeover.unwrap_or("address").to_owned(),
+            })
+        };
+        let own = || {
+            if self.nodes.is_empty() {
+                vec![own_address()]
+            } else {
+                self.nodes.clone()
+            }
+        };
+        of_site().unwrap_or_else(|| Place {
+            addresses: own(),
+            takeover: "reinvite".to_owned(),
+        })
+    }
+}
+
+/// The address of this machine on the way to others; nothing is sent.
+fn own_address() -> String {
+    let address = || {
+        let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
+        socket.connect("192.0.2.1:9").ok()?;
+        Some(socket.local_addr().ok()?.ip().to_string())
+    };
+    address().unwrap_or_else(|| "127.0.0.1".to_owned())
+}
+
+impl NewSite {
+    /// True if nothing but the file is said.
+    fn is_bare(&self) -> bool {
+        let said = [
+            &self.name,
+            &self.country,
+            &self.domain,
+            &self.number,
+            &self.queue,
+        ];
+        said.into_iter().all(Option::is_none)
+            && self.extensions.is_empty()
+            && self.extensions_file.is_none()
+            && self.service_level.is_none()
+            && self.template.is_none()
+            && self.trunk.is_empty()
+            && self.address.is_empty()
+    }
+
+    fn table_options(&self) -> Result<Options, Failure> {
+        let country = self.country.as_deref().map(Country::of).transpose()?;
+        Ok(Options {
+            locale: Locale {
+                country: country.map(|country| country.code).unwrap_or_default(),
+                ..Locale::default()
+            },
+            map: self.map.clone(),
+            sheet: self.sheet.clone(),
+            encoding: self.encoding.clone(),
+            ..Options::default()
+        })
+    }
+
+    /// Asks for everything.
+    fn ask(&mut self, known: &Known, input: &mut dyn BufRead) -> Result<(), Failure> {
+        let mut terminal = Questions { input };
+        eprintln!("Press Enter to accept the default in brackets.");
+        let question = "Company name (cannot be changed later)";
+        let name = terminal.ask(question, &usual_name(known), site_name)?;
+        let domain = known.domain(&site_name(&name)?);
+        self.name = Some(name);
+        self.domain = Some(terminal.ask("SIP domain", &domain, checked_domain)?);
+        let question = "Country, such as DE, CN or 49";
+        self.country = terminal.ask_for_one(question, Country::of)?;
+        let question = "Extensions, or a CSV file with the columns extension, name, secret";
+        let options = self.table_options()?;
+        let extensions = terminal.ask(question, USUAL_EXTENSIONS, |answer| {
+            People::of(answer, &options)
+        })?;
+        let people = People::of(&extensions, &options)?;
+        self.extensions = parts(&extensions);
+        let question = "Main DID, in the format the carrier sends";
+        self.number = terminal.ask_for_one(question, |answer| number(Some(answer), &people))?;
+        let queue = |answer: &str| named("queue", answer);
+        self.queue = Some(terminal.ask("Queue for inbound calls", USUAL_QUEUE, queue)?);
+        eprintln!(
+            "Service level is calls answered within target, divided by all calls (offered), \
+             answered calls (answered), or all calls except short abandons (patient)."
+        );
+        let question = "Service level formula";
+        let usual = ServiceLevel::default().as_str();
+        let level = terminal.ask(question, usual, ServiceLevel::of)?;
+        self.service_level = Some(ServiceLevel::of(&level)?);
+        let question = "Carrier's SIP server (USER@SERVER if it requires registration)";
+        let trunks = terminal.ask_for_one(question, |answer| Carrier::all(&parts(answer)))?;
+        self.trunk = trunks.map_or_else(Vec::new, |hosts| parts(&hosts));
+        let usual = known.place().addresses.join(",");
+        let question = "Service addresses (floating IPs)";
+        let addresses = terminal.ask(question, &usual, |answer| place(&parts(answer), known))?;
+        if addresses != usual {
+            self.address = parts(&addresses);
+        }
+        Ok(())
+    }
+}
+
+/// Questions at a terminal.
+struct Questions<'i> {
+    input: &'i mut dyn BufRead,
+}
+
+impl Questions<'_> {
+    /// Asks until `check` accepts the answer. An empty one means the usual value.
+    fn ask<T>(
+        &mut self,
+        question: &str,
+        usual: &str,
+        check: impl Fn(&str) -> Result<T, Failure>,
+    ) -> Result<String, Failure> {
+        loop {
+            eprint!("{question} [{}]: ", clean(usual));
+            let mut answer = String::new();
+            let read = self.input.read_line(&mut answer);
+            if !matches!(read, Ok(length) if length > 0) {
+                return Err(misused(
+                    "input ended before setup was complete",
+                    "pass the values as flags",
+                ));
+            }
+            let answer = answer.trim();
+            let answer = if answer.is_empty() { usual } else { answer };
+            match check(answer) {
+                Ok(_) => return Ok(answer.to_owned()),
+                Err(failure) => eprintln!("{}", error::line(&failure.problem())),
+            }
+        }
+    }
+
+    /// The same for a thing that the company may not have.
+    fn ask_for_one<T>(
+        &mut self,
+        question: &str,
+        check: impl Fn(&str) -> Result<T, Failure>,
+    ) -> Result<Option<String>, Failure> {
+        const NONE: &str = "none";
+        let answer = self.ask(question, NONE, |answer| match answer {
+            NONE => Ok(None),
+            answer => check(answer).map(Some),
+        })?;
+        Ok(Some(answer).filter(|answer| answer != NONE))
+    }
+}
+
+/// The parts of an answer between commas.
+fn parts(answer: &str) -> Vec<String> {
+    let parts = answer.split(',').map(str::trim);
+    parts.map(str::to_owned).collect()
+}
+
+const USUAL_EXTENSIONS: &str = "1001-1020";
+const USUAL_QUEUE: &str = "main";
+/// Inside numbers for a queue that has no number outside; the first that is no extension.
+const USUAL_NUMBERS: [&str; 4] = ["4008", "4000", "8000", "100"];
+
+fn usual_name(known: &Known) -> String {
+    known.tenant("name").unwrap_or("company").to_owned()
+}
+
+fn misused(what: impl Into<String>, next: &str) -> Failure {
+    Failure::Usage {
+        what: what.into(),
+        next: next.to_owned(),
+    }
+}
+
+impl Plan {
+    fn of(wanted: &NewSite, known: &Known) -> Result<Self, Failure> {
+        let company = wanted.name.clone().unwrap_or_else(|| usual_name(known));
+        let name = site_name(&company)?;
+        let domain = wanted.domain.clone();
+        let domain = domain.unwrap_or_else(|| known.domain(&name));
+        checked_domain(&domain)?;
+        let options = wanted.table_options()?;
+        let mut people = match &wanted.extensions_file {
+            Some(table) => People::read(table, &options)?,
+            None if wanted.extensions.is_empty() => People::of(USUAL_EXTENSIONS, &options)?,
+            None => People::of(&wanted.extensions.join(","), &options)?,
+        };
+        let number = number(wanted.number.as_deref(), &people)?;
+        people.assign_dids(&number);
+        let country = wanted.country.as_deref().map(Country::of).transpose()?;
+        let zone = country.as_ref().and_then(|country| country.zone);
+        let zone = zone.or_else(|| known.tenant("timezone"));
+        Ok(Self {
+            file: file_name(&wanted.file),
+            company: clean(company.trim()).into_owned(),
+            name,
+            domain,
+            timezone: zone.map(str::to_owned),
+            country,
+            number,
+            queue: named("queue", wanted.queue.as_deref().unwrap_or(USUAL_QUEUE))?,
+            service_level: wanted.service_level.unwrap_or_default(),
+            template: wanted.template,
+            trunks: Carrier::all(&wanted.trunk)?,
+            place: place(&wanted.address, known)?,
+            people,
+        })
+    }
+
+    /// Name of the table with the phones' passwords.
+    fn people_file(&self) -> String {
+        let stem = self.file.strip_suffix(".toml").unwrap_or(&self.file);
+        format!("{stem}-extensions.csv")
+    }
+}
+
+fn is_of_names(one: char) -> bool {
+    one.is_alphanumeric() || ".-_+*#".contains(one)
+}
+
+/// A name as the site file takes it: letters of any script, digits and a few signs.
+fn named(what: &str, name: &str) -> Result<String, Failure> {
+    if !name.is_empty() && name.chars().count() <= 64 && name.chars().all(is_of_names) {
+        return Ok(name.to_owned());
+    }
+    let what = format!("invalid {what} \"{name}\"");
+    Err(misused(what, "use letters, digits and . - _ + * #"))
+}
+
+/// The company's name as the site file takes it: what does not fit becomes a hyphen.
+fn site_name(company: &str) -> Result<String, Failure> {
+    let words = company.split(|one: char| !is_of_names(one));
+    // A word such as `&` leaves nothing, and a lone sign says nothing either.
+    let words = words.filter(|word| word.chars().any(char::is_alphanumeric));
+    let name = words.collect::<Vec<_>>().join("-");
+    named("name", if name.is_empty() { company } else { &name })
+}
+
+fn checked_domain(domain: &str) -> Result<(), Failure> {
+    let letters = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
+    if domain.is_empty() || !domain.bytes().all(letters) {
+        let what = format!("invalid domain \"{domain}\"");
+        return Err(misused(what, "use a domain such as example.com"));
+    }
+    Ok(())
+}
+
+fn usual_domain(name: &str) -> String {
+    let letters = name
+        .chars()
+        .filter(|one| one.is_ascii_alphanumeric() || *one == '-');
+    let name: String = letters.collect::<String>().to_ascii_lowercase();
+    let name = name.trim_matches('-');
+    let name = if name.is_empty() { "company" } else { name };
+    format!("{name}.invalid")
+}
+
+fn file_name(path: &Path) -> String {
+    let name = path.file_name().map(|name| name.to_string_lossy());
+    name.map_or_else(|| "site.toml".to_owned(), |name| clean(&name).into_owned())
+}
+
+fn beside(path: &Path, name: &str) -> PathBuf {
+    path.with_file_name(name)
+}
+
+/// The company's number without the signs between its digits.
+fn number(wanted: Option<&str>, people: &People) -> Result<String, Failure> {
+    let Some(wanted) = wanted else {
+        let mut free = USUAL_NUMBERS.iter().filter(|number| !people.has(number));
+        let free = free.next().copied();
+        return free.map(str::to_owned).ok_or_else(|| {
+            misused(
+                "all default main numbers are in use as extensions",
+                "choose one with --number",
+            )
+        });
+    };
+    let number: String = wanted
+        .chars()
+        .filter(|one| !" -/().".contains(*one))
+        .collect();
+    let digits = number.strip_prefix('+').unwrap_or(&number);
+    let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
+    if digits.is_empty() || digits.len() > 32 || !is_number {
+        let what = format!("invalid number \"{wanted}\"");
+        return Err(misused(what, "use a number such as +4930123450"));
+    }
+    if people.has(&number) {
+        let what = format!("{number} is already an extension");
+        return Err(misused(what, "choose another number or other extensions"));
+    }
+    Ok(number)
+}
+
+fn place(wanted: &[String], known: &Known) -> Result<Place, Failure> {
+    if wanted.is_empty() {
+        return Ok(known.place());
+    }
+    let mut addresses = Vec::new();
+    for address in wanted {
+        let Ok(parsed) = address.trim().parse::<std::net::Ipv4Addr>() else {
+            let what = format!("invalid IPv4 address \"{address}\"");
+            return Err(misused(
+                what,
+                "use the form --address 192.0.2.10,192.0.2.20",
+            ));
+        };
+        addresses.push(parsed);
+    }
+    // Addresses that machines have of their own cannot move.
+    let is_own = |address: &std::net::Ipv4Addr| {
+        !address.is_loopback() && known.nodes.contains(&address.to_string())
+    };
+    let takeover = if addresses.iter().any(is_own) {
+        "reinvite"
+    } else {
+        "address"
+    };
+    Ok(Place {
+        addresses: addresses.iter().map(ToString::to_string).collect(),
+        takeover: takeover.to_owned(),
+    })
+}
+
+fn exists(file: &Path) -> Failure {
+    Failure::Unwritten {
+        what: format!("{} already exists", file.display()),
+        why: "nothing was written".to_owned(),
+        next: "choose another file, or add --force to overwrite it".to_owned(),
+    }
+}
+
+fn write(path: &Path, text: &str, force: bool, mode: u32) -> Result<(), Failure> {
+    let mut options = OpenOptions::new();
+    options.write(true).mode(mode);
+    options.create_new(true);
+    if force {
+        // A file that exists would keep its mode.
+        let _ = std::fs::remove_file(path);
+    }
+    let written = options
+        .open(path)
+        .and_then(|mut file| file.write_all(text.as_bytes()));
+    written.map_err(|error| match error.kind() {
+        ErrorKind::AlreadyExists => exists(path),
+        _ => Failure::Unwritten {
+            what: format!("cannot write {}", path.display()),
+            why: error.to_string(),
+            next: "choose a writable directory".to_owned(),
+        },
+    })
+}
+
+#[cfg(test)]
+mod tests;

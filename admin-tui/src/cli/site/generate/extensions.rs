@@ -1,0 +1,315 @@
+//! The extensions of a new site: ranges, or a table that another PBX has exported.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use strowger_table::pbx::{self, User};
+use strowger_table::{Error, Options, Table};
+
+use super::misused;
+use crate::cli::pbx::atomic_import;
+use crate::cli::table;
+use crate::error::Failure;
+
+/// The fewest digits of a DID.
+const DID_DIGITS: usize = 7;
+
+/// The phones of the company.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct People {
+    /// Ranges of extensions whose passwords are still to be made.
+    ranges: Vec<String>,
+    /// Extensions of a table, in its order.
+    listed: Vec<User>,
+    /// Caller IDs other than the main DID, with the extensions that use them.
+    pub(super) dids: BTreeMap<String, Vec<String>>,
+    /// The table's name, and how its columns were read.
+    file: String,
+    columns: Vec<String>,
+}
+
+/// Extensions that count up, such as `b000-b099`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Run<'r> {
+    prefix: &'r str,
+    width: usize,
+    first: u64,
+    last: u64,
+}
+
+impl<'r> Run<'r> {
+    /// Reads a range, or a single extension.
+    pub(super) fn of(range: &'r str) -> Option<Self> {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        let (prefix, from) = split(first)?;
+        let (other, to) = split(last)?;
+        let run = Self {
+            prefix,
+            width: from.len(),
+            first: from.parse().ok()?,
+            last: to.parse().ok()?,
+        };
+        let fits = prefix == other && from.len() == to.len() && run.first <= run.last;
+        fits.then_some(run)
+    }
+
+    fn has(self, name: &str) -> bool {
+        let digits = name.strip_prefix(self.prefix);
+        let digits = digits.filter(|digits| digits.len() == self.width);
+        let number = digits.and_then(|digits| digits.parse::<u64>().ok());
+        number.is_some_and(|number| (self.first..=self.last).contains(&number))
+    }
+
+    fn names(self) -> impl Iterator<Item = String> + use<'r> {
+        let Self { prefix, width, .. } = self;
+        (self.first..=self.last).map(move |number| format!("{prefix}{number:0width$}"))
+    }
+}
+
+/// Letters and trailing digits.
+fn split(name: &str) -> Option<(&str, &str)> {
+    let name = name.trim();
+    let digits = name.bytes().rev().take_while(u8::is_ascii_digit).count();
+    let plain = |one: char| one.is_alphanumeric() || "._".contains(one);
+    (digits > 0 && name.chars().all(plain)).then(|| name.split_at(name.len() - digits))
+}
+
+impl People {
+    /// Ranges with commas between them, or the name of a table.
+    pub(super) fn of(text: &str, options: &Options) -> Result<Self, Failure> {
+        let path = Path::new(text.trim());
+        let ending = path.extension().unwrap_or_default();
+        if ["csv", "tsv", "txt", "xlsx"]
+            .iter()
+            .any(|known| ending.eq_ignore_ascii_case(known))
+        {
+            return Self::read(path, options);
+        }
+        Self::ranges(&super::parts(text))
+    }
+
+    fn ranges(ranges: &[String]) -> Result<Self, Failure> {
+        for range in ranges {
+            if Run::of(range).is_none() {
+                let what = format!("invalid extension range \"{range}\"");
+                let next = "use a range such as 1001-1020, or a file such as phones.csv";
+                return Err(misused(what, next));
+            }
+        }
+        Ok(Self {
+            ranges: ranges.iter().map(|range| range.trim().to_owned()).collect(),
+            ..Self::default()
+        })
+    }
+
+    /// Reads an extension table, in which passwords are optional.
+    pub(super) fn read(path: &Path, options: &Options) -> Result<Self, Failure> {
+        let failure = |error| table::failure("SW0904", path, error);
+        let table = Table::open(&atomic_import::source(path)?, &pbx::extensions(), options)
+            .map_err(failure)?;
+        table.require(&["extension"]).map_err(failure)?;
+        let (mut listed, mut known) = (Vec::new(), BTreeSet::new());
+        for row in atomic_import::rows(&table).map_err(failure)? {
+            let user = User::read(&table, &row).map_err(failure)?;
+            check(&user.extension, &known).map_err(|error| failure(error.at(row.line)))?;
+            known.insert(user.extension.clone());
+            listed.push(user);
+        }
+        if listed.is_empty() {
+            return Err(failure(Error::new(
+                "the file has no extensions",
+                "add a row for each",
+            )));
+        }
+        Ok(Self {
+            listed,
+            file: path.display().to_string(),
+            columns: table.report(),
+            ..Self::default()
+        })
+    }
+
+    /// Gives every caller ID a DID, as site validation requires, and drops those that cannot be one.
+    pub(super) fn assign_dids(&mut self, main: &str) {
+        let extensions: BTreeSet<String> = self
+            .listed
+            .iter()
+            .map(|user| user.extension.clone())
+            .collect();
+        for user in &mut self.listed {
+            let Some(written) = user.caller_id.take() else {
+                continue;
+            };
+            let number = super::number(Some(&written.replace("(0)", "")), &Self::default()).ok();
+            let Some(number) = number.filter(|number| {
+                significant(number).len() >= DID_DIGITS && !extensions.contains(number)
+            }) else {
+                user.notes.push(format!(
+                    "caller ID \"{written}\" ignored: it is not an external number"
+                ));
+                continue;
+            };
+            let mut known = std::iter::once(main).chain(self.dids.keys().map(String::as_str));
+            let known = known.find(|known| is_same_did(known, &number));
+            let number = known.map_or(number, str::to_owned);
+            if number != main {
+                self.dids
+                    .entry(number.clone())
+                    .or_default()
+                    .push(user.extension.clone());
+            }
+            user.caller_id = Some(number);
+        }
+    }
+
+    /// How the table was read, and what was not carried over.
+    pub(super) fn report(&self) -> Vec<String> {
+        let mut lines = self.columns.clone();
+        lines.extend(
+            self.listed
+                .iter()
+                .flat_map(|user| user.warnings(&self.file)),
+        );
+        if !self.dids.is_empty() {
+            lines.push(
+                "added a [[number]] for each outbound caller ID; check their targets".to_owned(),
+            );
+        }
+        lines
+    }
+
+    /// The extensions that are written to the site file instead of the table.
+    pub(super) fn inline_ranges(&self) -> Vec<String> {
+        [
+            self.ranges.clone(),
+            runs(self.listed.iter().filter(|user| !needs_table(user))),
+        ]
+        .concat()
+    }
+
+    /// True if this is one of the extensions.
+    pub(super) fn has(&self, number: &str) -> bool {
+        let in_range = |range: &String| Run::of(range).is_some_and(|run| run.has(number));
+        self.listed.iter().any(|person| person.extension == number)
+            || self.ranges.iter().any(in_range)
+    }
+
+    /// True if the site needs an extension table.
+    pub(super) fn has_table(&self) -> bool {
+        self.listed.iter().any(needs_table)
+    }
+
+    /// The first extensions, each with the name of the person if it is known.
+    pub(super) fn first(&self, count: usize) -> Vec<(String, &str)> {
+        if !self.listed.is_empty() {
+            let people = self.listed.iter().take(count);
+            return people
+                .map(|person| {
+                    (
+                        person.extension.clone(),
+                        person.name.as_deref().unwrap_or_default(),
+                    )
+                })
+                .collect();
+        }
+        let runs = self.ranges.iter().filter_map(|range| Run::of(range));
+        let names = runs.flat_map(Run::names).take(count);
+        names.map(|extension| (extension, "")).collect()
+    }
+
+    /// The name of the person at an extension of the table, if it has one.
+    pub(super) fn name_of(&self, extension: &str) -> Option<&str> {
+        let mut people = self.listed.iter();
+        let person = people.find(|person| person.extension == extension)?;
+        person.name.as_deref()
+    }
+
+    /// The site's extension table, if it needs one.
+    pub(super) fn table(&self) -> Result<Option<String>, Failure> {
+        if !self.has_table() {
+            return Ok(None);
+        }
+        let mut csv = csv::Writer::from_writer(Vec::new());
+        let failed = || misused("cannot write the passwords", "check the extensions file");
+        for row in pbx::records(self.listed.iter().filter(|user| needs_table(user))) {
+            csv.write_record(row).map_err(|_| failed())?;
+        }
+        let bytes = csv.into_inner().map_err(|_| failed())?;
+        String::from_utf8(bytes).map(Some).map_err(|_| failed())
+    }
+}
+
+fn needs_table(user: &User) -> bool {
+    let has_settings = user.voicemail || user.caller_id.is_some() || user.pickup.is_some();
+    // `range` would take these signs for a range.
+    user.password.is_some() || has_settings || user.extension.contains(['-', '.'])
+}
+
+fn significant(number: &str) -> &str {
+    number.trim_start_matches(['+', '0'])
+}
+
+/// Whether two numbers differ only in their prefixes and country code.
+fn is_same_did(one: &str, other: &str) -> bool {
+    let extends = |long: &str, short: &str| {
+        let code = significant(long).strip_suffix(significant(short));
+        // A number in national format has no country code, and one in E.164 cannot gain another.
+        let is_national = long.starts_with('0') && !long.starts_with("00");
+        let may_differ = !is_national && !short.starts_with('+') && short.len() > DID_DIGITS;
+        code.is_some_and(|code| code.is_empty() || may_differ && code.len() <= 3)
+    };
+    extends(one, other) || extends(other, one)
+}
+
+fn check(extension: &str, before: &BTreeSet<String>) -> Result<(), Error> {
+    let invalid = |next: &str| {
+        Err(Error::new(
+            format!("invalid extension \"{extension}\""),
+            next,
+        ))
+    };
+    if super::named("extension", extension).is_err() {
+        return invalid("use letters, digits and . - _ + * #");
+    }
+    let looks_numeric = extension.starts_with(char::is_numeric)
+        && extension
+            .chars()
+            .all(|char| char.is_numeric() || "OoIl".contains(char));
+    if looks_numeric && !extension.bytes().all(|byte| byte.is_ascii_digit()) {
+        return invalid("replace look-alike characters with the digits 0 to 9");
+    }
+    if before.contains(extension) {
+        return Err(Error::new(
+            format!("duplicate extension {extension}"),
+            "remove one of the rows",
+        ));
+    }
+    Ok(())
+}
+
+/// Extensions as ranges, where they count up. One with a name stands alone.
+fn runs<'p>(people: impl Iterator<Item = &'p User>) -> Vec<String> {
+    let mut runs: Vec<(String, String)> = Vec::new();
+    let mut was_named = false;
+    for person in people {
+        let extension = &person.extension;
+        let is_alone = was_named || person.name.is_some();
+        was_named = person.name.is_some();
+        let follows = |last: &str| {
+            let range = format!("{last}-{extension}");
+            Run::of(&range).is_some_and(|run| run.last == run.first + 1)
+        };
+        match runs.last_mut() {
+            Some((_, last)) if !is_alone && follows(last) => last.clone_from(extension),
+            _ => runs.push((extension.clone(), extension.clone())),
+        }
+    }
+    let run = |(first, last): (String, String)| {
+        if first == last {
+            first
+        } else {
+            format!("{first}-{last}")
+        }
+    };
+    runs.into_iter().map(run).collect()
+}

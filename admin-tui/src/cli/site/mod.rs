@@ -1,0 +1,665 @@
+//! `strowger site …`: sends a site file with the files it names, and shows the changes.
+//!
+//! The exchange validates the file. Here it is read only to find the keys that name files, such
+//! as `greeting` or `music`, so that those files can be sent too.
+
+pub mod edit;
+pub mod explain;
+pub mod export;
+pub mod generate;
+pub mod prompt_sets;
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use base64::Engine;
+use clap::Subcommand;
+use serde_json::Value;
+use strowger_api::{
+    SITE_FILE_KEYS, SITE_SECRET_KEYS, SITE_SPOKEN, SiteChange, SiteReport, SiteUpload,
+};
+use strowger_types::misread;
+use toml::de::{DeTable, DeValue};
+
+use self::edit::{ChangeOptions, EditVerb};
+use self::generate::NewSite;
+use super::{Session, confirm};
+use crate::error::{self, Exit, Failure};
+use crate::render::{self, Output, shape};
+use crate::{limits, text};
+
+/// Verbs of the site.
+#[derive(Debug, Subcommand)]
+pub enum SiteVerb {
+    /// Generate a commented site file for a small company; prompts for missing values
+    New(Box<NewSite>),
+    /// Validate and summarise a site file without applying it
+    Check {
+        /// Site file (TOML)
+        file: PathBuf,
+    },
+    /// Describe a site file key, such as `ring_s` or `queue.ring_s`, or a whole section
+    Explain {
+        /// Key or section name
+        key: String,
+    },
+    /// Apply a site file and the files it references
+    Apply {
+        /// Site file (TOML)
+        file: PathBuf,
+        #[command(flatten)]
+        options: ChangeOptions,
+    },
+    /// Print the active site file, or export it with the files it references
+    Show {
+        /// Export to this new directory, ready for `site apply`. Passwords are not exported
+        #[arg(long, value_name = "DIR")]
+        to: Option<PathBuf>,
+    },
+    #[command(flatten)]
+    Edit(EditVerb),
+    /// List configuration versions
+    History,
+    /// Roll back to an earlier version
+    Rollback {
+        /// Version to restore; defaults to the previous one
+        version: Option<u64>,
+        /// Fail unless this configuration version is still active
+        #[arg(long, value_name = "VERSION")]
+        base: Option<u64>,
+    },
+}
+
+/// The code with which the exchange says how many texts of a site are still to be spoken.
+const TEXTS_LEFT: &str = "SW0231";
+
+/// Runs a verb of the site. Some need no `session`, since there may be no cluster yet.
+pub fn run(
+    output: Output,
+    verb: SiteVerb,
+    session: impl FnOnce() -> Result<Session, Failure>,
+) -> Result<Exit, Failure> {
+    match verb {
+        SiteVerb::Explain { key } => explain::run(output, &key),
+        SiteVerb::New(wanted) => generate::run(output, &wanted, session().ok().as_ref()),
+        SiteVerb::Check { file } => check(&session()?, &file),
+        SiteVerb::Edit(verb) => edit::run(&session()?, verb),
+        SiteVerb::Apply { file, options } => {
+            let session = session()?;
+            let mut upload = read(&file, options.dry_run, Missing::Refused)?;
+            change(&session, options, |dry_run, base| {
+                (upload.dry_run, upload.base) = (dry_run, base);
+                session.client.post("/v1/site", &upload)
+            })
+        }
+        SiteVerb::Rollback { version, base } => {
+            let session = session()?;
+            let body = serde_json::json!({ "version": version, "base": base });
+            let change = session.client.post("/v1/site/rollback", &body)?;
+            print_change(&session, &change)
+        }
+        SiteVerb::History => session()?.list("/v1/site/history", &shape::SITE_VERSION),
+        SiteVerb::Show { to: None } => show(&session()?),
+        SiteVerb::Show { to: Some(folder) } => export::write(&session()?, &folder),
+    }
+}
+
+/// Makes a change with `post(dry_run, base)`. In a terminal, removals are confirmed first, and the change is then
+/// tied to the version that was previewed.
+pub(super) fn change(
+    session: &Session,
+    mut options: ChangeOptions,
+    mut post: impl FnMut(bool, Option<u64>) -> Result<Value, Failure>,
+) -> Result<Exit, Failure> {
+    let mut send = |dry_run: bool, base: Option<u64>| {
+        until_spoken(
+            || post(dry_run, base),
+            |left| eprintln!("{}", text::clean(left)),
+        )
+        .map_err(invalid)
+    };
+    if !options.dry_run && !options.yes && confirm::is_somebody_there() {
+        let preview: SiteChange = serde_json::from_value(send(true, options.base)?)
+            .map_err(|error| garbled(session, &error))?;
+        options.base = Some(preview.version);
+        if preview.diff.iter().any(|line| is_removal(line)) {
+            let warnings = preview
+                .warnings
+                .iter()
+                .map(|warning| format!("warning: {warning}"));
+            for line in fold(&preview.diff).into_iter().chain(warnings) {
+                eprintln!("{}", text::clean(&line));
+            }
+            let question = format!(
+                "This removes configuration; {} calls, {} agents affected. Apply?",
+                preview.calls_affected, preview.agents_affected
+            );
+            if !confirm::agreed(&question)? {
+                eprintln!("cancelled, nothing changed");
+                return Ok(Exit::Refused);
+            }
+        }
+    }
+    print_change(session, &send(options.dry_run, options.base)?)
+}
+
+/// True for a diff line that removes an object, a value or a list item, or that stands for omitted lines.
+fn is_removal(line: &str) -> bool {
+    let mut changes = line
+        .split(", ")
+        .filter_map(|change| change.split_once(" → "));
+    line.starts_with(['-', '…'])
+        || changes.any(|(old, new)| {
+            matches!(new, "none" | "off") || old.matches(',').count() > new.matches(',').count()
+        })
+}
+
+/// Sends a site again as long as texts of it are left, because the exchange has no time for many in one request. `tell`
+/// gets how many these are. If that was so before, nothing is gained any more, and it is the answer.
+fn until_spoken(
+    mut send: impl FnMut() -> Result<Value, Failure>,
+    mut tell: impl FnMut(&str),
+) -> Result<Value, Failure> {
+    let mut told: Vec<String> = Vec::new();
+    loop {
+        match send() {
+            Err(Failure::Answered { problem, .. })
+                if problem.code == TEXTS_LEFT && !told.contains(&problem.what) =>
+            {
+                tell(&problem.what);
+                told.push(problem.what);
+            }
+            answer => return answer,
+        }
+    }
+}
+
+/// Prints the text of the site as it was applied, so that it can be edited and applied again.
+fn show(session: &Session) -> Result<Exit, Failure> {
+    let version: Value = session.client.get("/v1/site")?;
+    if session.output != Output::Table {
+        return session.one(&shape::SITE_VERSION, &version);
+    }
+    let site = version
+        .get("text")
+        .and_then(Value::as_str)
+        .unwrap_or_default();
+    let lines = site.lines().map(|line| format!("{}\n", clean_line(line)));
+    session.print(&lines.collect::<String>())
+}
+
+/// Maps a site refused by the exchange to the exit code for an invalid file.
+pub(super) fn invalid(failure: Failure) -> Failure {
+    match failure {
+        Failure::Answered {
+            status: status @ Some(400 | 413 | 422),
+            problem,
+            ..
+        } => Failure::Answered {
+            exit: Exit::InvalidFile,
+            status,
+            problem,
+        },
+        other => other,
+    }
+}
+
+fn clean_line(line: &str) -> String {
+    line.split('\t')
+        .map(text::clean)
+        .collect::<Vec<_>>()
+        .join("\t")
+}
+
+/// Prints what a site file does. Mistakes go to stderr, one on each line.
+fn check(session: &Session, file: &Path) -> Result<Exit, Failure> {
+    // The exchange names missing files together with the other mistakes.
+    let upload = read(file, true, Missing::LeftOut)?;
+    let answer = session.client.post("/v1/site/check", &upload)?;
+    let report: SiteReport =
+        serde_json::from_value(answer.clone()).map_err(|error| garbled(session, &error))?;
+    let is_valid = report.mistakes.is_empty();
+    if session.output != Output::Table {
+        session.print(&render::json(&answer))?;
+    } else if is_valid {
+        session.print(&report_text(&report))?;
+    } else {
+        for mistake in &report.mistakes {
+            eprintln!("{}", error::line(mistake));
+        }
+    }
+    Ok(if is_valid {
+        Exit::Done
+    } else {
+        Exit::InvalidFile
+    })
+}
+
+fn report_text(report: &SiteReport) -> String {
+    let topics = report.topics.iter();
+    let mut parts: Vec<(&str, &[String])> = topics
+        .map(|topic| (topic.title.as_str(), topic.lines.as_slice()))
+        .collect();
+    if !report.missing.is_empty() {
+        parts.push(("Not configured (optional)", &report.missing));
+    }
+    // Last, where people look first when a long text has run past.
+    if !report.warnings.is_empty() {
+        parts.push(("Warnings", &report.warnings));
+    }
+    let mut text = String::new();
+    for (title, lines) in parts {
+        text.push_str(&format!("{}\n", text::clean(title)));
+        for line in lines {
+            text.push_str(&format!("  {}\n", text::clean(line)));
+        }
+    }
+    text
+}
+
+/// How to treat files that the site names and that do not exist.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Missing {
+    /// Nothing is sent.
+    Refused,
+    /// The site is sent without them.
+    LeftOut,
+}
+
+/// Reads a site file and the files it names.
+fn read(path: &Path, dry_run: bool, missing: Missing) -> Result<SiteUpload, Failure> {
+    let file = path.display().to_string();
+    let text = read_limited(path, limits::SITE_BYTES_MAX)
+        .and_then(|bytes| String::from_utf8(bytes).map_err(|_| "invalid UTF-8".to_owned()))
+        .map_err(|why| Failure::Site {
+            what: format!("cannot read the site file: {why}"),
+            place: file.clone(),
+        })?;
+    let mut named = named_files(&file, &text)?;
+    let folder = path.parent().unwrap_or(Path::new(""));
+    for (words, line) in prompt_sets::folders(&text) {
+        let files = prompt_sets::files(folder, &words).into_iter();
+        let is_secret = false;
+        named.extend(files.map(|name| (name, Written { line, is_secret })));
+    }
+    check_sizes(&file, folder, &named)?;
+    let mut attachments = BTreeMap::new();
+    let mut total = 0_u64;
+    for (name, Written { line, is_secret }) in named {
+        let refuse = |why: String| Failure::Attachment {
+            what: format!("cannot read {name}: {why}"),
+            place: format!("{file}:{line}"),
+        };
+        let left = limits::ATTACHMENTS_BYTES_MAX.saturating_sub(total);
+        let path = folder.join(&name);
+        // For a missing secret, the cluster uses the stored one or reports the file.
+        let is_optional =
+            is_secret || strowger_api::is_sentence(&name) || missing == Missing::LeftOut;
+        let bytes = match read_limited(&path, left) {
+            Ok(bytes) => bytes,
+            Err(_) if is_optional && !path.exists() => continue,
+            Err(why) => return Err(refuse(why)),
+        };
+        total += bytes.len() as u64;
+        let encoded = base64::engine::general_purpose::STANDARD.encode(bytes);
+        attachments.insert(name, encoded);
+    }
+    Ok(SiteUpload {
+        file,
+        text,
+        attachments,
+        dry_run,
+        base: None,
+    })
+}
+
+/// Rejects an oversized upload before reading it, and names its largest file.
+fn check_sizes(
+    file: &str,
+    folder: &Path,
+    named: &BTreeMap<String, Written>,
+) -> Result<(), Failure> {
+    let sizes = named.iter().map(|(name, written)| {
+        let size = folder.join(name).metadata().map_or(0, |found| found.len());
+        (size, name, written.line)
+    });
+    let total = sizes.clone().map(|one| one.0).fold(0, u64::saturating_add);
+    match sizes.max() {
+        Some((size, name, line)) if total > limits::ATTACHMENTS_BYTES_MAX => {
+            let [size, total, max] =
+                [size, total, limits::ATTACHMENTS_BYTES_MAX].map(|bytes| bytes.div_ceil(1 << 20));
+            let command = strowger_api::ffmpeg_command(name);
+            let what = format!(
+                "{name} is too large ({size} MiB): the site's files total {total} MiB, over the \
+                 limit of {max} MiB; shrink audio with `{command}`"
+            );
+            let place = format!("{file}:{line}");
+            Err(Failure::Attachment { what, place })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// A file that a site names.
+pub(super) struct Named {
+    /// Its path, as it is written there.
+    pub(super) path: String,
+    /// The place of that path in the text, with its quotes.
+    pub(super) span: Range<usize>,
+    /// It holds a secret.
+    pub(super) is_secret: bool,
+}
+
+/// Where a site file names another file.
+#[derive(Debug)]
+struct Written {
+    line: usize,
+    is_secret: bool,
+}
+
+/// The files named in the text of a site that the exchange has accepted.
+pub(super) fn files_of(text: &str) -> Vec<Named> {
+    let mut found = Vec::new();
+    if let Ok(table) = DeTable::parse(text) {
+        collect(table.get_ref(), &mut found);
+    }
+    found
+}
+
+/// The files named in a site file.
+fn named_files(file: &str, text: &str) -> Result<BTreeMap<String, Written>, Failure> {
+    let line_at = |offset: usize| {
+        text.bytes()
+            .take(offset)
+            .filter(|byte| *byte == b'\n')
+            .count()
+            + 1
+    };
+    let table = DeTable::parse(text).map_err(|error| Failure::Site {
+        what: misread::told(text, error.span().map(|span| span.start), error.message()),
+        place: match error.span() {
+            Some(span) => format!("{file}:{}", line_at(span.start)),
+            None => file.to_owned(),
+        },
+    })?;
+    let mut spans = Vec::new();
+    collect(table.get_ref(), &mut spans);
+    let place = |one: Named| {
+        let line = line_at(one.span.start);
+        let is_secret = one.is_secret;
+        (one.path, Written { line, is_secret })
+    };
+    Ok(spans.into_iter().map(place).collect())
+}
+
+fn collect(table: &DeTable<'_>, found: &mut Vec<Named>) {
+    for (key, value) in table {
+        let key: &str = key.get_ref().as_ref();
+        match value.get_ref() {
+            DeValue::String(name)
+                if SITE_FILE_KEYS.contains(&key) && !name.starts_with(SITE_SPOKEN) =>
+            {
+                found.push(Named {
+                    path: name.to_string(),
+                    span: value.span(),
+                    is_secret: SITE_SECRET_KEYS.contains(&key),
+                });
+            }
+            DeValue::Table(inner) => collect(inner, found),
+            DeValue::Array(items) => {
+                for item in items.iter() {
+                    if let DeValue::Table(inner) = item.get_ref() {
+                        collect(inner, found);
+                    }
+                }
+            }
+            DeValue::String(_)
+            | DeValue::Integer(_)
+            | DeValue::Float(_)
+            | DeValue::Boolean(_)
+            | DeValue::Datetime(_) => {}
+        }
+    }
+}
+
+/// Reads a file of at most `limit` bytes.
+pub(super) fn read_limited(path: &Path, limit: u64) -> Result<Vec<u8>, String> {
+    let file = File::open(path).map_err(|error| error::unread(&error))?;
+    let mut bytes = Vec::new();
+    file.take(limit + 1)
+        .read_to_end(&mut bytes)
+        .map_err(|error| error::unread(&error))?;
+    if bytes.len() as u64 > limit {
+        return Err(format!("file exceeds {limit} bytes"));
+    }
+    Ok(bytes)
+}
+
+fn print_change(session: &Session, change: &Value) -> Result<Exit, Failure> {
+    let text = match session.output {
+        Output::Json => render::json(change),
+        Output::Csv => {
+            let secrets = change.get("generated").and_then(Value::as_array);
+            render::list(
+                Output::Csv,
+                &shape::SECRET,
+                secrets.map_or(&[], Vec::as_slice),
+            )
+        }
+        Output::Table => match serde_json::from_value::<SiteChange>(change.clone()) {
+            Ok(change) => change_text(&change),
+            Err(error) => return Err(garbled(session, &error)),
+        },
+    };
+    session.print(&text)
+}
+
+fn garbled(session: &Session, error: &serde_json::Error) -> Failure {
+    let client = &session.client;
+    Failure::Garbled {
+        url: client.endpoint(client.attached()).to_string(),
+        why: error.to_string(),
+    }
+}
+
+fn change_text(change: &SiteChange) -> String {
+    let mut out: String = fold(&change.diff)
+        .iter()
+        .map(|line| format!("{}\n", text::clean(line)))
+        .collect();
+    let what = match (change.dry_run, change.diff.is_empty()) {
+        (true, true) => "no changes; active:",
+        (true, false) => "dry run, nothing changed; active:",
+        (false, true) => "text changes only; active:",
+        (false, false) => "active:",
+    };
+    out.push_str(&format!(
+        "{what} version {}; {} calls, {} agents affected\n",
+        change.version, change.calls_affected, change.agents_affected
+    ));
+    if !change.generated.is_empty() {
+        out.push_str("\ngenerated passwords (shown only once)\n");
+        let secrets: Vec<Value> = change
+            .generated
+            .iter()
+            .filter_map(|s| serde_json::to_value(s).ok())
+            .collect();
+        out.push_str(&render::list(Output::Table, &shape::SECRET, &secrets));
+    }
+    for warning in &change.warnings {
+        out.push_str(&format!("warning: {}\n", text::clean(warning)));
+    }
+    out
+}
+
+/// Joins lines that differ only in a rising number: `+ extension 1001-1020 (20)`.
+fn fold(lines: &[String]) -> Vec<String> {
+    let mut out: Vec<String> = Vec::new();
+    let mut rest = lines;
+    while let [first, after @ ..] = rest {
+        let run = after
+            .iter()
+            .zip(1..)
+            .take_while(|(line, step)| follows(first, line, *step))
+            .count();
+        match after.get(run.wrapping_sub(1)) {
+            Some(last) => {
+                let id = last.rsplit(' ').next().unwrap_or_default();
+                out.push(format!("{first}-{id} ({})", run + 1));
+            }
+            None => out.push(first.clone()),
+        }
+        rest = after.get(run..).unwrap_or_default();
+    }
+    out
+}
+
+/// True when `line` equals `first` with its last number raised by `step`, in the same number of
+/// digits.
+fn follows(first: &str, line: &str, step: u64) -> bool {
+    let stem = first.trim_end_matches(|c: char| c.is_ascii_digit());
+    let digits = first.strip_prefix(stem).unwrap_or_default();
+    // The number must be a word of its own, not part of a version or an address such as
+    // `10.0.0.1`.
+    if first.split(' ').count() != 3 || first.contains('.') {
+        return false;
+    }
+    let Ok(number) = digits.parse::<u64>() else {
+        return false;
+    };
+    let width = digits.len();
+    line.strip_prefix(stem) == Some(&format!("{:0width$}", number.saturating_add(step)))
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_api::Problem;
+
+    use super::*;
+
+    #[test]
+    fn lines_that_count_up_are_one_line() {
+        let lines = |lines: &[&str]| lines.iter().map(ToString::to_string).collect::<Vec<_>>();
+        let diff = lines(&[
+            "+ service address 127.0.0.1",
+            "+ service address 127.0.0.2",
+            "+ extension 1001",
+            "+ extension 1002",
+            "+ extension 1004",
+            "- extension b098",
+            "- extension b099",
+            "- extension b100",
+            "+ queue main",
+        ]);
+        let folded = [
+            "+ service address 127.0.0.1",
+            "+ service address 127.0.0.2",
+            "+ extension 1001-1002 (2)",
+            "+ extension 1004",
+            "- extension b098-b100 (3)",
+            "+ queue main",
+        ];
+        assert_eq!(fold(&diff), lines(&folded));
+        assert!(fold(&[]).is_empty());
+    }
+
+    #[test]
+    fn site_is_sent_again_while_more_of_its_texts_are_spoken() {
+        let left = |left: &str| {
+            let problem = Problem {
+                code: TEXTS_LEFT.to_owned(),
+                what: left.to_owned(),
+                place: None,
+                next: None,
+            };
+            Err(Failure::Answered {
+                exit: Exit::Refused,
+                status: Some(422),
+                problem,
+            })
+        };
+        // If there are too many sounds for the memory of a node, the number may rise again.
+        for (last, is_applied) in [
+            (Ok(Value::Null), true),
+            (left("30 of 90"), false),
+            (left("62 of 90"), false),
+        ] {
+            let mut answers = [left("62 of 90"), left("30 of 90"), last].into_iter();
+            let mut told = Vec::new();
+            let answer = until_spoken(
+                || answers.next().expect("it is not sent once more"),
+                |left| told.push(left.to_owned()),
+            );
+            assert_eq!(answer.is_ok(), is_applied);
+            assert_eq!(told, ["62 of 90", "30 of 90"]);
+        }
+    }
+
+    const SITE: &str = "[tenant]\nname = \"demo\"\n\n[[number]]\nnumber = \"4008\"\n\
+        greeting = \"hello.wav\"\n\n[[queue]]\nname = \"main\"\nmusic = \"hold.wav\"\n\
+        advert = \"say:No news\"\n[[extension]]\nfile = \"users.csv\"\n";
+
+    #[test]
+    fn files_travel_along_under_the_path_written() {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let site = folder.path().join("site.toml");
+        std::fs::write(&site, SITE).expect("written");
+        for name in ["hello.wav", "hold.wav", "users.csv"] {
+            std::fs::write(folder.path().join(name), name).expect("written");
+        }
+        let upload = read(&site, true, Missing::Refused).expect("readable");
+        assert_eq!(upload.text, SITE);
+        assert!(upload.dry_run);
+        let names: Vec<_> = upload.attachments.keys().collect();
+        assert_eq!(names, ["hello.wav", "hold.wav", "users.csv"]);
+        assert_eq!(upload.attachments["hold.wav"], "aG9sZC53YXY=");
+    }
+
+    #[test]
+    fn a_missing_file_is_named_with_the_line_that_names_it() {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let site = folder.path().join("site.toml");
+        std::fs::write(&site, SITE).expect("written");
+        std::fs::write(folder.path().join("users.csv"), "").expect("written");
+        std::fs::write(folder.path().join("hello.wav"), "").expect("written");
+        let left_out = read(&site, false, Missing::LeftOut).expect("readable");
+        assert_eq!(left_out.attachments.len(), 2);
+        match read(&site, false, Missing::Refused) {
+            Err(Failure::Attachment { what, place }) => {
+                assert!(what.starts_with("cannot read hold.wav"), "{what}");
+                assert!(place.ends_with("site.toml:10"), "{place}");
+            }
+            other => panic!("not refused: {other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_song_is_uploaded_and_an_oversized_file_is_reported() {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let site = folder.path().join("site.toml");
+        std::fs::write(&site, SITE).expect("written");
+        let song = File::create(folder.path().join("hold.wav")).expect("created");
+        song.set_len(42_000_000).expect("resized");
+        let upload = read(&site, true, Missing::LeftOut).expect("readable");
+        assert_eq!(upload.attachments["hold.wav"].len(), 56_000_000);
+        song.set_len(200 << 20).expect("resized");
+        for missing in [Missing::LeftOut, Missing::Refused] {
+            let problem = read(&site, true, missing).expect_err("too large").problem();
+            assert!(problem.what.starts_with("hold.wav is too large (200 MiB)"));
+        }
+    }
+
+    #[test]
+    fn no_toml_is_an_invalid_file_with_its_line() {
+        match named_files("site.toml", "[tenant]\nname = demo\n") {
+            Err(failure @ Failure::Site { .. }) => {
+                assert_eq!(failure.exit(), Exit::InvalidFile);
+                assert_eq!(failure.problem().place.as_deref(), Some("site.toml:2"));
+            }
+            other => panic!("not refused: {other:?}"),
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Folders of words that a site names for its languages. Their files travel along with the site, and come back with it.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use strowger_api::{SITE_LANGUAGES, SITE_WORD_TEXTS, is_word_file};
+use toml::de::{DeTable, DeValue};
+
+/// The folders that the text of a site names, each with its line. There are none if the text cannot be read.
+pub(crate) fn folders(text: &str) -> Vec<(String, usize)> {
+    let Ok(table) = DeTable::parse(text) else {
+        return Vec::new();
+    };
+    let languages = table.get_ref().get(SITE_LANGUAGES);
+    let Some(DeValue::Array(languages)) = languages.map(|value| value.get_ref()) else {
+        return Vec::new();
+    };
+    let mut folders = Vec::new();
+    for language in languages.iter() {
+        if let Some(words) = language.get_ref().get("words")
+            && let Some(folder) = words.get_ref().as_str()
+        {
+            let before = text.bytes().take(words.span().start);
+            let line = before.filter(|byte| *byte == b'\n').count() + 1;
+            folders.push((folder.to_owned(), line));
+        }
+    }
+    folders
+}
+
+/// The files of such a folder, with its name before theirs. The two that it needs are always among them, so that a missing
+/// one is told.
+pub(crate) fn files(site_folder: &Path, folder: &str) -> BTreeSet<String> {
+    let files = std::fs::read_dir(site_folder.join(folder));
+    let files = files.into_iter().flatten();
+    let names = files.filter_map(|file| file.ok()?.file_name().into_string().ok());
+    let needed = SITE_WORD_TEXTS
+        .iter()
+        .take(2)
+        .map(|name| (*name).to_owned());
+    let names = names.filter(|name| is_word_file(name)).chain(needed);
+    names.map(|name| format!("{folder}/{name}")).collect()
+}
+
+/// Those of the files that the exchange keeps for a site which belong to its folders of words.
+pub(crate) fn kept<'f>(site: &str, files: &'f [String]) -> Vec<&'f String> {
+    let folders = folders(site);
+    let is_word = |file: &&String| {
+        folders.iter().any(|(folder, _)| {
+            let name = file.strip_prefix(folder.as_str());
+            name.is_some_and(|name| name.starts_with('/'))
+        })
+    };
+    files.iter().filter(is_word).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_of_a_language_are_found_and_come_back() {
+        let site = "[tenant]\nname = \"t\"\n[[language]]\nname = \"fr\"\nwords = \"french\"\n";
+        assert_eq!(folders(site), [("french".to_owned(), 5)]);
+        let beside = tempfile::tempdir().expect("a temporary folder");
+        let folder = beside.path().join("french");
+        std::fs::create_dir(&folder).expect("a temporary folder");
+        for name in ["rules", "un.wav", "notes.txt"] {
+            std::fs::write(folder.join(name), name).expect("written");
+        }
+        let files: Vec<String> = files(beside.path(), "french").into_iter().collect();
+        assert_eq!(files, ["french/rules", "french/un.wav", "french/words"]);
+        let all = ["frenchman.wav", "french/un.wav", "hold.wav"].map(str::to_owned);
+        assert_eq!(kept(site, &all), ["french/un.wav"]);
+    }
+}

@@ -1,0 +1,5 @@
+//! Statistics and reports.
+
+pub mod figures;
+pub mod report;
+pub mod statement;

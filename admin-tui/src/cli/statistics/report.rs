@@ -1,0 +1,58 @@
+//! `strowger report …`: HTML reports, and the list of scheduled reports.
+
+use std::path::PathBuf;
+
+use crate::cli::crm::customer::with_query;
+use crate::cli::listing::{self, AnyList};
+use crate::cli::{Session, recording};
+use crate::error::{Exit, Failure};
+use crate::render::shape;
+
+/// Report subcommands.
+#[derive(Debug, clap::Subcommand)]
+pub enum ReportVerb {
+    /// List scheduled reports
+    List(AnyList),
+    /// Write a self-contained HTML report with charts
+    Html(HtmlArgs),
+}
+
+/// Selects an HTML report.
+#[derive(Debug, clap::Args)]
+pub struct HtmlArgs {
+    /// Output file; overwritten if it exists
+    file: PathBuf,
+    /// today, yesterday, this-week, last-week, this-month, last-month, 7d, 2026-11-22, 2026-W47, 2026-11, or a
+    /// range such as 2026-11-01..2026-11-15
+    #[arg(long, default_value = "today")]
+    period: String,
+    /// Chart interval; defaults to hours for up to three days, otherwise days
+    #[arg(long, value_parser = ["quarter", "hour", "day"])]
+    by: Option<String>,
+    /// Only this queue
+    #[arg(long, value_name = "NAME")]
+    queue: Option<String>,
+    /// Only this client's queues
+    #[arg(long, value_name = "NAME")]
+    client: Option<String>,
+    /// en or zh; defaults to the language of the site's country
+    #[arg(long)]
+    language: Option<String>,
+}
+
+/// Runs a report subcommand.
+pub fn run(session: &Session, verb: ReportVerb) -> Result<Exit, Failure> {
+    match verb {
+        ReportVerb::List(list) => listing::any(session, ("/v1/reports", &shape::REPORT), &list),
+        ReportVerb::Html(args) => {
+            let query = [
+                ("period", Some(args.period)),
+                ("by", args.by),
+                ("queue", args.queue),
+                ("client", args.client),
+                ("language", args.language),
+            ];
+            recording::write_sound(session, &with_query("/v1/reports/html", &query), &args.file)
+        }
+    }
+}

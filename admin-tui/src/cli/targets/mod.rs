@@ -1,0 +1,173 @@
+//! `strowger target …` and `strowger canary …`.
+
+use clap::Subcommand;
+use serde_json::{Value, json};
+
+use super::Session;
+use super::call::cdr::{self, ListArgs, Selection};
+use super::listing::{self, AnyList, Order};
+use super::site::edit;
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::render::{self, Output, shape};
+use crate::text;
+
+/// The subcommands of `target`.
+#[derive(Debug, Subcommand)]
+pub enum TargetVerb {
+    /// List targets with their last daily check and today's value
+    List(AnyList),
+    /// Show one target
+    Show {
+        /// Target name
+        name: String,
+    },
+    /// List a target's daily results and drivers
+    History {
+        /// Target name
+        name: String,
+        /// Such as last-week, 30d or 2026-11
+        #[arg(long, value_name = "PERIOD", default_value = "14d")]
+        period: String,
+    },
+    /// List the calls that counted against a target, by default in the check behind its state
+    Calls(CallsArgs),
+    /// Configuration changes.
+    #[command(flatten)]
+    Edit(edit::ObjectVerb),
+}
+
+/// The subcommands of `canary`.
+#[derive(Debug, Subcommand)]
+pub enum CanaryVerb {
+    /// List canaries
+    List(AnyList),
+    /// Compare a canary's candidate with its baseline
+    Show {
+        /// Canary name
+        name: String,
+    },
+    /// List the candidate's calls that counted against a target
+    Calls(CallsArgs),
+    /// Route all new calls to the baseline
+    Rollback {
+        /// Canary name
+        name: String,
+    },
+    /// Start again with empty samples, also after a rollback
+    Restart {
+        /// Canary name
+        name: String,
+    },
+    /// Configuration changes.
+    #[command(flatten)]
+    Edit(edit::ObjectVerb),
+}
+
+/// The options of `calls`.
+#[derive(Debug, clap::Args)]
+pub struct CallsArgs {
+    /// Its name
+    name: String,
+    /// Start of the period: a date, a time or an age such as 2h
+    #[arg(long, value_name = "TIME")]
+    from: Option<String>,
+    /// End of the period, exclusive
+    #[arg(long, value_name = "TIME")]
+    to: Option<String>,
+    /// Maximum number of calls; 100 by default
+    #[arg(long, value_name = "N", visible_alias = "limit")]
+    last: Option<usize>,
+    /// Continue a list at this cursor
+    #[arg(long, value_name = "CURSOR")]
+    before: Option<String>,
+}
+
+/// Runs `strowger target`.
+pub fn run(session: &Session, verb: TargetVerb) -> Result<Exit, Failure> {
+    match verb {
+        TargetVerb::List(asked) => listing::any(session, ("/v1/targets", &shape::TARGET), &asked),
+        TargetVerb::Show { name } => session.show("/v1/targets", &name, &shape::TARGET),
+        TargetVerb::History { name, period } => history(session, &name, &period),
+        TargetVerb::Calls(asked) => calls(session, asked, |selection| &mut selection.target),
+        TargetVerb::Edit(verb) => edit::run_in(session, "target", verb),
+    }
+}
+
+/// Runs `strowger canary`.
+pub fn canary(session: &Session, verb: CanaryVerb) -> Result<Exit, Failure> {
+    let path = |name: &str, action: &str| format!("/v1/canaries/{}{action}", segment(name));
+    let mut canary: Value = match verb {
+        CanaryVerb::List(asked) => {
+            return listing::any(session, ("/v1/canaries", &shape::CANARY), &asked);
+        }
+        CanaryVerb::Calls(asked) => {
+            return calls(session, asked, |selection| &mut selection.canary);
+        }
+        CanaryVerb::Edit(verb) => return edit::run_in(session, "canary", verb),
+        CanaryVerb::Show { name } => session.client.get(&path(&name, ""))?,
+        CanaryVerb::Rollback { name } => {
+            session.client.post(&path(&name, "/rollback"), &json!({}))?
+        }
+        CanaryVerb::Restart { name } => {
+            session.client.post(&path(&name, "/restart"), &json!({}))?
+        }
+    };
+    let fields = canary
+        .as_object_mut()
+        .filter(|_| session.output == Output::Table);
+    let results = fields.and_then(|fields| fields.remove("targets"));
+    let exit = session.one(&shape::CANARY, &canary)?;
+    let Some(Value::Array(results)) = results else {
+        return Ok(exit);
+    };
+    session.print(&format!(
+        "\n{}",
+        render::list(Output::Table, &shape::CANARY_RESULT, &results)
+    ))
+}
+
+fn history(session: &Session, name: &str, period: &str) -> Result<Exit, Failure> {
+    let mut days: Vec<Value> = session.client.get(&format!(
+        "/v1/targets/{}/days?period={}",
+        segment(name),
+        segment(period)
+    ))?;
+    for day in days.iter_mut().filter(|_| session.output != Output::Json) {
+        let drivers = day["drivers"].as_object().into_iter().flatten();
+        let drivers =
+            drivers.map(
+                |(field, value)| match field.strip_suffix("_ms").zip(value.as_u64()) {
+                    Some((name, ms)) => format!("{} {}", name.to_uppercase(), text::duration(ms)),
+                    None => format!("{field} {value}"),
+                },
+            );
+        let drivers = drivers.collect::<Vec<_>>().join(", ");
+        day["drivers"] = drivers.into();
+    }
+    session.print(&render::list(session.output, &shape::TARGET_DAY, &days))
+}
+
+fn calls(
+    session: &Session,
+    asked: CallsArgs,
+    field: fn(&mut Selection) -> &mut Option<String>,
+) -> Result<Exit, Failure> {
+    let mut selection = Selection {
+        from: asked.from,
+        to: asked.to,
+        last: asked.last,
+        ..Selection::default()
+    };
+    *field(&mut selection) = Some(asked.name);
+    cdr::list(
+        session,
+        &ListArgs {
+            selection,
+            limit: None,
+            before: asked.before,
+            after: None,
+            order: Order::default(),
+        },
+    )
+}

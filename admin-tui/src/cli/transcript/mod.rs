@@ -1,0 +1,158 @@
+//! `strowger transcript …`: call transcripts.
+
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use strowger_api::{Transcript, TranscriptPage, TranscriptSegment};
+
+use super::crm::customer::with_query;
+use super::training::AgentPeriod;
+use super::{Session, listing};
+use crate::client::segment;
+use crate::error::{Exit, Failure};
+use crate::limits;
+use crate::render::{self, Output, shape};
+use crate::text::clean;
+
+/// Verbs of transcripts.
+#[derive(Debug, Subcommand)]
+pub enum TranscriptVerb {
+    /// Show a transcript by speaker
+    Show {
+        /// Recording or call ID
+        id: String,
+    },
+    /// Search transcripts, newest first
+    #[command(visible_alias = "list")]
+    Search(Box<Search>),
+    /// Transcribe an older recording, or transcribe one again
+    Request {
+        /// Recording or call ID
+        id: String,
+    },
+}
+
+/// A transcript search.
+#[derive(Debug, Args)]
+pub struct Search {
+    /// Words or phrases that must all occur; a trailing * matches any word ending
+    terms: Vec<String>,
+    /// Search only one side of the call
+    #[arg(long, value_parser = ["customer", "agent"])]
+    speaker: Option<String>,
+    /// Filter by keyword rule
+    #[arg(long, value_name = "RULE")]
+    keyword: Option<String>,
+    /// Filter by state
+    #[arg(long, value_parser = ["pending", "done", "failed"])]
+    state: Option<String>,
+    /// Filter by queue name or prefix
+    #[arg(long, value_name = "NAME")]
+    queue: Option<String>,
+    /// Maximum rows (default 100)
+    #[arg(long, value_name = "N")]
+    last: Option<usize>,
+    #[command(flatten)]
+    filter: AgentPeriod,
+}
+
+/// Runs a verb of transcripts.
+pub fn run(session: &Session, verb: TranscriptVerb) -> Result<Exit, Failure> {
+    let path = |id: &str| format!("/v1/recordings/{}/transcript", segment(id));
+    match verb {
+        TranscriptVerb::Show { id } => {
+            show(session, &session.client.get::<Transcript>(&path(&id))?)
+        }
+        TranscriptVerb::Search(wanted) => search(session, *wanted),
+        TranscriptVerb::Request { id } => {
+            session.client.post(&path(&id), &json!({}))?;
+            session.print("queued\n")
+        }
+    }
+}
+
+fn line(segment: &TranscriptSegment) -> String {
+    let seconds = segment.start_ms / 1_000;
+    format!(
+        "{}:{:02} {}: {}",
+        seconds / 60,
+        seconds % 60,
+        segment.speaker,
+        segment.text
+    )
+}
+
+fn show(session: &Session, transcript: &Transcript) -> Result<Exit, Failure> {
+    match session.output {
+        Output::Json => session.one(&shape::TRANSCRIPT, &json!(transcript)),
+        Output::Csv => {
+            let rows: Vec<Value> = transcript.segments.iter().map(|one| json!(one)).collect();
+            session.print(&render::list(
+                session.output,
+                &shape::TRANSCRIPT_SEGMENT,
+                &rows,
+            ))
+        }
+        Output::Table => {
+            let status = match (transcript.state.as_str(), &transcript.error) {
+                (state, Some(error)) => Some(format!("{state}: {error}")),
+                ("done", None) => transcript
+                    .segments
+                    .is_empty()
+                    .then(|| "no speech".to_owned()),
+                (state, None) => Some(state.to_owned()),
+            };
+            let lines = status
+                .into_iter()
+                .chain(transcript.segments.iter().map(line));
+            let lines: Vec<String> = lines.map(|line| format!("{}\n", clean(&line))).collect();
+            session.print(&lines.concat())
+        }
+    }
+}
+
+fn search(session: &Session, search: Search) -> Result<Exit, Failure> {
+    let terms: Vec<String> = search
+        .terms
+        .iter()
+        .map(|term| format!("\"{}\"", term.replace('"', "")))
+        .collect();
+    let mut filters = search.filter.query();
+    filters.extend([
+        ("q", Some(terms.join(" "))),
+        ("speaker", search.speaker),
+        ("keyword", search.keyword),
+        ("state", search.state),
+        ("queue", search.queue),
+    ]);
+    let (wanted, mut rows, mut before) = (
+        search.last.unwrap_or(limits::RECORDS_USUAL),
+        Vec::<Value>::new(),
+        None,
+    );
+    while rows.len() < wanted {
+        let mut query = filters.clone();
+        query.extend([
+            ("last", Some((wanted - rows.len()).to_string())),
+            ("before", before),
+        ]);
+        let page: TranscriptPage = session.client.get(&with_query("/v1/transcripts", &query))?;
+        for transcript in page.transcripts {
+            let mut row = json!(transcript);
+            row["text"] = json!(transcript.segments.first().map(line).or(transcript.error));
+            rows.push(row);
+        }
+        before = page.cursor;
+        if before.is_none() {
+            break;
+        }
+    }
+    if before.is_some() {
+        listing::tell_of_cut(
+            session.output,
+            search.last,
+            "for older transcripts, raise --last or use --to",
+        );
+    }
+    session.localise(&shape::TRANSCRIPT, &mut rows);
+    session.print(&render::list(session.output, &shape::TRANSCRIPT, &rows))
+}

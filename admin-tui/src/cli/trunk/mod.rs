@@ -1,0 +1,60 @@
+//! `strowger trunk …`: trunk status, traces, enabling and disabling.
+
+use clap::Subcommand;
+use strowger_api::Action;
+
+use super::Session;
+use super::listing::{self, AnyList};
+use crate::error::{Exit, Failure};
+use crate::render::shape;
+
+/// Verbs of trunks.
+#[derive(Debug, Subcommand)]
+pub enum TrunkVerb {
+    /// List entries
+    List(AnyList),
+    /// Show details
+    Show {
+        /// Name in the site configuration
+        name: String,
+    },
+    /// Show recent REGISTER and OPTIONS messages from all nodes
+    Trace {
+        /// Name in the site configuration
+        name: String,
+        /// Output options
+        #[command(flatten)]
+        form: super::call::ladder::TraceArgs,
+    },
+    /// Disable outbound calls on a trunk; inbound calls are still accepted
+    #[command(visible_alias = "disable")]
+    Off {
+        /// Name in the site configuration
+        name: String,
+    },
+    /// Re-enable outbound calls on a trunk
+    #[command(visible_alias = "enable")]
+    On {
+        /// Name in the site configuration
+        name: String,
+    },
+}
+
+/// Runs a verb of trunks.
+pub fn trunk(session: &Session, verb: TrunkVerb) -> Result<Exit, Failure> {
+    match verb {
+        TrunkVerb::List(asked) => listing::any(session, ("/v1/trunks", &shape::TRUNK), &asked),
+        TrunkVerb::Show { name } => session.show("/v1/trunks", &name, &shape::TRUNK),
+        TrunkVerb::Trace { name, form } => {
+            super::call::ladder::trace(session, "/v1/trunks", &name, &form)
+        }
+        TrunkVerb::Off { name } => session.act(Action::TrunkUse {
+            trunk: name,
+            on: false,
+        }),
+        TrunkVerb::On { name } => session.act(Action::TrunkUse {
+            trunk: name,
+            on: true,
+        }),
+    }
+}

@@ -1,0 +1,249 @@
+//! Outage mode.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use strowger_api as api;
+use strowger_core::acd::outage::OutageRow;
+use strowger_core::ids::{BlobId, QueueName};
+use strowger_core::limits::OUTAGE_NOTICE_MS;
+use strowger_core::site::Site;
+use strowger_core::state::command::Command;
+use strowger_dialplan::directory::Directory;
+use strowger_dialplan::numbering::Subscriber;
+use strowger_platform::fault::{Fault, code};
+use strowger_service::NodeContext;
+use strowger_service::commit::{WORDS_MAX, applied, commit, defect};
+use strowger_service::error::{Body, Refused};
+use strowger_service::security::access_scope::{AccessScope, ClientPart};
+use strowger_service::security::principal::{Bearer, about, scope};
+use strowger_service::view::acd::outages::outage;
+
+use crate::api::pbx::blocklist::{level_2_site, patterns};
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+const DEFAULT_S: u64 = 4 * 3_600;
+/// A notice for longer than this belongs in the site configuration.
+const MAX_S: u64 = 7 * 86_400;
+
+/// Lists active outages.
+#[utoipa::path(get, path = "/v1/outages", responses((status = 200, body = [api::Outage])))]
+pub async fn list(State(context): Shared) -> Json<Vec<api::Outage>> {
+    let (scope, state) = (scope(), context.state.read());
+    Json(
+        state
+            .outages
+            .values()
+            .filter(|row| scope.sees_outage(row))
+            .map(outage)
+            .collect(),
+    )
+}
+
+/// Plays a notice to matching callers and offers them a callback. Updates the outage with the same filters.
+#[utoipa::path(post, path = "/v1/outages", request_body = api::NewOutage,
+    responses((status = 200, body = api::Outage), (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
+pub async fn start(
+    State(context): Shared,
+    Body(new): Body<api::NewOutage>,
+) -> Result<Json<api::Outage>, Refused> {
+    let (site, bearer) = (level_2_site(&context, "outage mode")?, Bearer::present()?);
+    let (for_s, callback) = (new.for_s.unwrap_or(DEFAULT_S), new.callback.unwrap_or(true));
+    if !(1..=MAX_S).contains(&for_s) {
+        return Err(Refused::bad_request(
+            format!("invalid duration of {for_s} s"),
+            "use 1 second to 7 days",
+        ));
+    }
+    let queues = queues(&context, &site, &bearer, &new.queues)?;
+    let numbers = numbers(&site, &bearer.scope, &new.numbers)?;
+    let callers = patterns(&site, &new.callers)?;
+    let filters = strowger_core::encoding::encode(&(&queues, &numbers, &callers));
+    let id = format!("outage_{:.16}", blake3::hash(&filters).to_hex().as_str());
+    about(&id);
+    context.majority().await?;
+    let (label, wav) = notice(&context, new).await?;
+    let notice = replicate(&context, &wav).await?;
+    let started_at = context.now();
+    let row = OutageRow {
+        id,
+        tenant: site.tenant.clone(),
+        queues,
+        numbers,
+        callers,
+        notice,
+        label,
+        callback,
+        started_by: bearer.name,
+        started_at,
+        until: started_at.plus(for_s * 1_000),
+        calls: 0,
+        callbacks: 0,
+    };
+    commit(
+        &context,
+        &Command::OutageStart(Box::new(row.clone())),
+        limits::COMMIT_DEADLINE,
+    )
+    .await?;
+    applied(&context, |state| {
+        state
+            .outages
+            .get(&row.id)
+            .is_some_and(|stored| stored.until == row.until)
+    })
+    .await;
+    Ok(Json(outage(
+        context.state.read().outages.get(&row.id).unwrap_or(&row),
+    )))
+}
+
+/// Ends an outage and returns its final counts. Requested callbacks remain.
+#[utoipa::path(delete, path = "/v1/outages/{id}", params(("id" = String, Path)),
+    responses((status = 200, body = api::Outage), (status = 404, body = api::ErrorBody)))]
+pub async fn end(
+    State(context): Shared,
+    Path(id): Path<String>,
+) -> Result<Json<api::Outage>, Refused> {
+    let bearer = Bearer::present()?;
+    let row = context.state.read().outages.get(&id).cloned();
+    let mut row = row
+        .filter(|row| bearer.scope.sees_outage(row))
+        .ok_or_else(|| Refused::not_found(format!("outage {id}")))?;
+    if !bearer.scope.owns_outage(&row) {
+        return Err(context.forbid(&bearer, "may not end an outage that affects other queues"));
+    }
+    commit(&context, &Command::OutageEnd(id), limits::COMMIT_DEADLINE).await?;
+    applied(&context, |state| !state.outages.contains_key(&row.id)).await;
+    row.until = context.now();
+    Ok(Json(outage(&row)))
+}
+
+/// The queue filter. It is never empty for a scoped token, since that would mean every queue.
+fn queues(
+    context: &NodeContext,
+    site: &Site,
+    bearer: &Bearer,
+    names: &[String],
+) -> Result<BTreeSet<QueueName>, Refused> {
+    context.permit_things(bearer, names.iter().map(|name| ("queue", name.as_str())))?;
+    let named: BTreeSet<QueueName> = names
+        .iter()
+        .map(|name| QueueName::from(name.as_str()))
+        .collect();
+    if let Some(unknown) = named.iter().find(|name| !site.queues.contains_key(*name)) {
+        return Err(Refused::unknown(
+            "queue",
+            unknown.as_str(),
+            site.queues.keys().map(QueueName::as_str),
+        ));
+    }
+    if !named.is_empty() || bearer.scope.is_everything() {
+        return Ok(named);
+    }
+    match &bearer.scope {
+        AccessScope::Queues(queues) | AccessScope::Client(ClientPart { queues, .. })
+            if !queues.is_empty() =>
+        {
+            Ok(queues.clone())
+        }
+        _ => Err(context.forbid(bearer, "has no queues")),
+    }
+}
+
+/// The dialled numbers as the site writes them.
+fn numbers(
+    site: &Site,
+    scope: &AccessScope,
+    texts: &[String],
+) -> Result<BTreeSet<String>, Refused> {
+    let directory = Directory::of(site);
+    let find = |text: &String| {
+        let number = directory.find_here(
+            site,
+            &Subscriber {
+                text: text.clone(),
+                in_context: None,
+            },
+        );
+        let is_hidden = matches!(scope, AccessScope::Client(part) if site.client_of_number(&number).is_some_and(|client| *client != part.name));
+        if is_hidden || !site.numbers.contains_key(&number) {
+            return Err(Refused::not_found(format!("[[number]] {text}")));
+        }
+        Ok(number)
+    };
+    texts.iter().map(find).collect()
+}
+
+/// The label of the notice, and its audio as WAV.
+async fn notice(context: &NodeContext, new: api::NewOutage) -> Result<(String, Vec<u8>), Refused> {
+    let (label, length_ms, wav) = match (new.text, new.file) {
+        (Some(text), None) => {
+            let utterance = crate::api::ivr::tts::utterance(context, &text, new.voice)?;
+            let voices = context.gauges.voices();
+            let spoken = voices.speak(&utterance, limits::TEXT_SPOKEN).await;
+            let clip = spoken.map_err(|why| why.fault(&utterance.text))?;
+            (text, clip.duration_ms(), clip.to_wav())
+        }
+        (None, Some(file)) if new.voice.is_none() => {
+            tokio::task::spawn_blocking(move || transcode(file))
+                .await
+                .map_err(|error| defect(&error))??
+        }
+        _ => {
+            return Err(Refused::bad_request(
+                "the notice is missing or ambiguous",
+                "give either `text` with an optional `voice`, or `file`",
+            ));
+        }
+    };
+    if length_ms > OUTAGE_NOTICE_MS {
+        let what = format!("the notice lasts {} s", length_ms.div_ceil(1_000));
+        return Err(Refused::bad_request(
+            what,
+            &format!("shorten it to {} s", OUTAGE_NOTICE_MS / 1_000),
+        ));
+    }
+    Ok((label.replace(char::is_control, " "), wav))
+}
+
+fn transcode(file: api::OutageFile) -> Result<(String, u64, Vec<u8>), Refused> {
+    let bytes = STANDARD.decode(&file.base64).ok();
+    let bytes = bytes.filter(|bytes| {
+        bytes.len() <= api::OUTAGE_FILE_BYTES_MAX && file.name.chars().count() <= WORDS_MAX
+    });
+    let bytes = bytes.ok_or_else(|| {
+        let next = format!(
+            "send up to {} MiB as base64, with a name of up to {WORDS_MAX} characters",
+            api::OUTAGE_FILE_BYTES_MAX >> 20
+        );
+        Refused::bad_request("invalid or oversized audio file", &next)
+    })?;
+    let clip = strowger_site::sound::decode(&file.name, &bytes)?;
+    Ok((file.name, clip.duration_ms(), clip.to_wav()))
+}
+
+async fn replicate(context: &NodeContext, wav: &[u8]) -> Result<BlobId, Fault> {
+    let stored = context.blobs.store().put(wav).await;
+    let id = stored
+        .map_err(|error| Fault::new(code::DATA_FOLDER, error.to_string(), "free disk space"))?;
+    if !context
+        .blobs
+        .spread(&context.cluster, &BTreeSet::from([id]))
+        .await
+    {
+        return Err(Fault::new(
+            code::BLOB_MAJORITY,
+            "cannot replicate the notice to a quorum of nodes",
+            "start the nodes that are down",
+        ));
+    }
+    Ok(id)
+}

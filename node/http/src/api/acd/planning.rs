@@ -1,0 +1,267 @@
+//! Forecasts, shifts, coverage and schedule adherence.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Query, State};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use strowger_api as api;
+use strowger_core::acd::shift::ShiftRow;
+use strowger_core::ports::Table;
+use strowger_core::state::command::Command;
+use strowger_core::state::decode_row;
+use strowger_planning::forecast::{Holidays, Request};
+use strowger_planning::limits::{HORIZON_DAYS_MAX, SHIFTS_MAX};
+use strowger_planning::local_time;
+use strowger_service::NodeContext;
+use strowger_service::acd::planning::{Period, Planner};
+use strowger_service::commit::{commit, defect, stored};
+use strowger_service::error::{Body, Refused};
+use strowger_service::security::principal::{about, scope};
+use tokio::sync::Semaphore;
+
+use crate::api::pbx::blocklist::level_2_site;
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// These requests may read months of statistics, so further ones wait.
+static RUNNING: Semaphore = Semaphore::const_new(4);
+
+/// The longest periods, which bound the size of a response.
+const PERIOD_DAYS_MAX: u64 = 366;
+const COVERAGE_DAYS_MAX: u64 = 31;
+
+/// Forecast parameters.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+pub struct ForecastQuery {
+    /// Defaults to the sum of all queues in scope.
+    queue: Option<String>,
+    /// The first day, such as `tomorrow` or `2026-03-02`. Defaults to today.
+    from: Option<String>,
+    /// 1 to 366. Defaults to 7.
+    days: Option<u16>,
+    /// 15, 30 (default), 60 or 1440.
+    interval_min: Option<u64>,
+    /// Comma-separated dates, in addition to the site's holidays.
+    holidays: Option<String>,
+    /// Also measure the error on past weeks.
+    backtest: Option<bool>,
+}
+
+/// Selects shifts.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+pub struct ShiftQuery {
+    /// Up to 366 days, such as `today` (default), `next-week` or `2026-03-02..2026-03-08`.
+    period: Option<String>,
+    /// Only this queue's members.
+    queue: Option<String>,
+    /// Only this agent.
+    agent: Option<String>,
+}
+
+/// Coverage parameters.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+pub struct CoverageQuery {
+    /// Up to 31 days. Defaults to today.
+    period: Option<String>,
+    /// Only the pool that contains this queue.
+    queue: Option<String>,
+    /// The share of scheduled time that is lost, from 0 (default) to below 1.
+    shrinkage: Option<f64>,
+}
+
+/// Forecasts offered calls from the queue statistics.
+#[utoipa::path(get, path = "/v1/forecast", params(ForecastQuery),
+    responses((status = 200, body = api::Forecast), (status = 409, body = api::ErrorBody)))]
+pub async fn forecast_calls(
+    State(context): Shared,
+    Query(query): Query<ForecastQuery>,
+) -> Result<Json<api::Forecast>, Refused> {
+    let Ok(interval_min @ (15 | 30 | 60 | 1_440)) = u16::try_from(query.interval_min.unwrap_or(30))
+    else {
+        return Err(Refused::bad_request(
+            "invalid interval",
+            "use 15, 30, 60 or 1440 minutes",
+        ));
+    };
+    if query
+        .days
+        .is_some_and(|days| !(1..=HORIZON_DAYS_MAX).contains(&days))
+    {
+        return Err(Refused::bad_request(
+            "invalid number of days",
+            &format!("use 1 to {HORIZON_DAYS_MAX}"),
+        ));
+    }
+    let mut holidays = Holidays::new();
+    for text in query.holidays.iter().flat_map(|list| list.split(',')) {
+        let day = local_time::parse(text, None)
+            .map_err(|error| Refused::bad_request(error.what, &error.next))?;
+        holidays.insert(day.date(), None);
+    }
+    plan(&context, move |planner| {
+        planner.select(query.queue.as_deref(), None)?;
+        let (from, _) = planner.period(query.from.as_deref(), PERIOD_DAYS_MAX)?;
+        let request = Request {
+            from: Some(planner.local(from).date()),
+            days: query.days,
+            backtest: query.backtest == Some(true),
+            zone: None,
+        };
+        planner.forecast(interval_min, holidays, request).map(Json)
+    })
+    .await
+}
+
+/// Lists the shifts that start in a period.
+#[utoipa::path(get, path = "/v1/shifts", params(ShiftQuery), responses((status = 200, body = [api::Shift])))]
+pub async fn list_shifts(
+    State(context): Shared,
+    Query(query): Query<ShiftQuery>,
+) -> Result<Json<Vec<api::Shift>>, Refused> {
+    plan(&context, move |planner| {
+        query
+            .apply(planner)
+            .map(|period| Json(planner.shifts(period)))
+    })
+    .await
+}
+
+/// Imports shifts: all of them, or none.
+#[utoipa::path(post, path = "/v1/shifts", request_body = api::ShiftImport,
+    responses((status = 200, body = api::ShiftsImported), (status = 422, body = api::ErrorBody)))]
+pub async fn import_shifts(
+    State(context): Shared,
+    Body(import): Body<api::ShiftImport>,
+) -> Result<Json<api::ShiftsImported>, Refused> {
+    level_2_site(&context, "shift planning")?;
+    let (rows, summary) = plan(&context, move |planner| planner.prepare_import(&import)).await?;
+    if !summary.dry_run {
+        replace(&context, rows).await?;
+    }
+    Ok(Json(summary))
+}
+
+/// Removes the shifts that start in a period, which is required.
+#[utoipa::path(delete, path = "/v1/shifts", params(ShiftQuery), responses((status = 200), (status = 400, body = api::ErrorBody)))]
+pub async fn remove_shifts(
+    State(context): Shared,
+    Query(query): Query<ShiftQuery>,
+) -> Result<Json<Value>, Refused> {
+    level_2_site(&context, "shift planning")?;
+    if query.period.is_none() {
+        return Err(Refused::bad_request(
+            "missing period",
+            "give the days to clear, such as --period tomorrow",
+        ));
+    }
+    let mut rows = plan(&context, move |planner| {
+        query
+            .apply(planner)
+            .map(|period| planner.shift_rows(period))
+    })
+    .await?;
+    let count = rows.len();
+    if count > SHIFTS_MAX {
+        return Err(Refused::bad_request(
+            format!("the period has more than {SHIFTS_MAX} shifts"),
+            "choose a shorter one",
+        ));
+    }
+    for row in &mut rows {
+        row.entries.clear();
+    }
+    replace(&context, rows).await?;
+    Ok(Json(json!({ "removed": count })))
+}
+
+/// Compares scheduled agents with the forecast need.
+#[utoipa::path(get, path = "/v1/shifts/coverage", params(CoverageQuery), responses((status = 200, body = api::Coverage)))]
+pub async fn shift_coverage(
+    State(context): Shared,
+    Query(query): Query<CoverageQuery>,
+) -> Result<Json<api::Coverage>, Refused> {
+    let shrinkage = query.shrinkage.unwrap_or(0.0);
+    if !(0.0..1.0).contains(&shrinkage) {
+        return Err(Refused::bad_request(
+            format!("invalid shrinkage {shrinkage}"),
+            "use a fraction such as 0.3",
+        ));
+    }
+    plan(&context, move |planner| {
+        let period = planner.period(query.period.as_deref(), COVERAGE_DAYS_MAX)?;
+        planner
+            .coverage(query.queue.as_deref(), period, shrinkage)
+            .map(Json)
+    })
+    .await
+}
+
+/// Lists each agent's schedule adherence in a period, with the live status.
+#[utoipa::path(get, path = "/v1/shifts/adherence", params(ShiftQuery), responses((status = 200, body = [api::Adherence])))]
+pub async fn shift_adherence(
+    State(context): Shared,
+    Query(query): Query<ShiftQuery>,
+) -> Result<Json<Vec<api::Adherence>>, Refused> {
+    plan(&context, move |planner| {
+        query
+            .apply(planner)
+            .and_then(|period| planner.adherence(period))
+            .map(Json)
+    })
+    .await
+}
+
+impl ShiftQuery {
+    fn apply(&self, planner: &mut Planner<'_>) -> Result<Period, Refused> {
+        planner.select(self.queue.as_deref(), self.agent.as_deref())?;
+        planner.period(self.period.as_deref(), PERIOD_DAYS_MAX)
+    }
+}
+
+/// Runs `work` on a blocking thread, within the request's scope.
+async fn plan<T: Send + 'static>(
+    context: &Arc<NodeContext>,
+    work: impl FnOnce(&mut Planner<'_>) -> Result<T, Refused> + Send + 'static,
+) -> Result<T, Refused> {
+    let permit = RUNNING.acquire().await.map_err(|error| defect(&error))?;
+    let (context, scope) = (Arc::clone(context), scope());
+    let task = tokio::task::spawn_blocking(move || {
+        let _permit = permit;
+        work(&mut Planner::new(&context, &scope)?)
+    });
+    task.await.map_err(|error| defect(&error))?
+}
+
+/// Commits the rows, and waits until this node can read them.
+async fn replace(context: &NodeContext, days: Vec<ShiftRow>) -> Result<(), Refused> {
+    about(&format!("{} agent-days", days.len()));
+    commit(
+        context,
+        &Command::Shifts(days.clone()),
+        limits::COMMIT_DEADLINE,
+    )
+    .await?;
+    let days = Arc::new(days);
+    stored(context, move |rows| {
+        let is_stored = |day: &ShiftRow| {
+            let value = rows.get(
+                Table::Shift,
+                &ShiftRow::key_of(&day.tenant, &day.agent, day.day),
+            );
+            value
+                .and_then(|value| decode_row::<ShiftRow>(&value))
+                .map(|row| row.entries)
+                .unwrap_or_default()
+                == day.entries
+        };
+        days.iter().all(is_stored).then_some(())
+    })
+    .await?;
+    Ok(())
+}

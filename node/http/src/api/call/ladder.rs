@@ -1,0 +1,235 @@
+//! The ladder of a call: its SIP messages from all nodes, merged by time with what the exchange decided.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use strowger_api::{self as api, CallSound, LadderStep};
+use strowger_cluster::Liveness;
+use strowger_core::acd::explanation::Explanation;
+use strowger_core::call::LegRow;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::ids::{CallId, NodeId};
+use strowger_core::operations::event::{EventRow, event_key};
+use strowger_core::ports::{NodeNumber, RowsRead, Table};
+use strowger_core::state::decode_row;
+use strowger_core::time::TimeMs;
+use strowger_platform::peer::{self, PeerRequest, SipMessages};
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, view};
+use strowger_sip::ladder::{Carried, thread_of};
+use tokio::task::JoinSet;
+
+use crate::limits;
+
+/// A step with its time, µs since 1970.
+type Timed = (u64, LadderStep);
+
+/// The things about a call that are known before anybody is asked.
+struct Known {
+    legs: Vec<LegRow>,
+    sound: CallSound,
+    /// When it ended; now for a live call.
+    until: TimeMs,
+}
+
+fn known(context: &NodeContext, rows: &dyn RowsRead, call: CallId) -> Option<Known> {
+    let (now, sounds) = (context.now(), context.gauges.sounds());
+    let state = context.state.read();
+    if let Some(row) = state.calls.get(&call) {
+        return Some(Known {
+            legs: row.legs.clone(),
+            sound: view::call::call(&state, row, now, &sounds).sound,
+            until: now,
+        });
+    }
+    drop(state);
+    let key = rows.get(Table::CdrByCall, &call.0.to_be_bytes())?;
+    let row: CdrRow = decode_row(&rows.get(Table::Cdr, &key)?)?;
+    Some(Known {
+        sound: view::call::cdr(&key, &row).sound,
+        until: row.ended_at,
+        legs: row.legs,
+    })
+}
+
+/// Returns a call's SIP trace and routing decisions. Available after the call ends, while nodes retain its
+/// messages.
+#[utoipa::path(get, path = "/v1/calls/{id}/ladder", params(("id" = String, Path)),
+    responses((status = 200, body = api::Ladder), (status = 404, body = api::ErrorBody)))]
+pub async fn ladder(
+    State(context): State<Arc<NodeContext>>,
+    Path(id): Path<String>,
+) -> Result<Json<api::Ladder>, Refused> {
+    let missing = || Refused::not_found(format!("call {id}"));
+    let call: CallId = id.parse().map_err(|_| missing())?;
+    let rows = context.cluster.rows();
+    let known = known(&context, &*rows, call).ok_or_else(missing)?;
+    let until = known.until.plus(limits::LADDER_AFTER_MS);
+    let deciding = tokio::task::spawn_blocking(move || {
+        let mut steps = events(&*rows, call, until);
+        steps.extend(choices(&*rows, call));
+        steps
+    });
+    let threads = known.legs.iter().flat_map(|leg| {
+        let own = thread_of(leg.id.index(), leg.id.n());
+        let given = Some(leg.sip_call_id.clone()).filter(|given| !given.is_empty());
+        given.into_iter().chain([own])
+    });
+    let (carried, silent) = carried(&context, threads.collect()).await;
+    let mut steps = deciding.await.unwrap_or_default();
+    steps.extend(lost_sound(&known));
+    for (node, messages) in carried {
+        steps.extend(messages.into_iter().map(|one| message(node, one)));
+    }
+    steps.sort_by_key(|(at, _)| *at);
+    Ok(Json(api::Ladder {
+        call: id,
+        steps: steps.into_iter().map(|(_, step)| step).collect(),
+        silent_nodes: silent.iter().map(ToString::to_string).collect(),
+    }))
+}
+
+/// The messages of these legs, by node, and the nodes that did not answer.
+pub(crate) async fn carried(
+    context: &NodeContext,
+    threads: Vec<String>,
+) -> (Vec<(NodeNumber, Vec<Carried>)>, Vec<NodeId>) {
+    let own = context.cluster.node();
+    let mut silent = Vec::new();
+    let mut asking: JoinSet<(NodeNumber, Option<SipMessages>)> = JoinSet::new();
+    for member in context.cluster.members() {
+        let (cluster, node) = (context.cluster.clone(), member.node);
+        if node == own {
+            continue;
+        }
+        if matches!(member.liveness, Liveness::Dead { .. }) {
+            silent.push(NodeId(node));
+            continue;
+        }
+        let request = PeerRequest::Ladder(threads.clone());
+        asking.spawn(async move {
+            let deadline = limits::LADDER_DEADLINE;
+            (node, peer::ask(&cluster, node, &request, deadline).await)
+        });
+    }
+    let gauges = Arc::clone(&context.gauges);
+    let reading = tokio::task::spawn_blocking(move || gauges.carried(&threads)).await;
+    let mut found = vec![(own, reading.unwrap_or_default())];
+    while let Some(answer) = asking.join_next().await {
+        match answer {
+            Ok((node, Some(SipMessages(messages)))) => found.push((node, messages)),
+            Ok((node, None)) => silent.push(NodeId(node)),
+            Err(why) => tracing::warn!(%why, "failed to fetch SIP trace from a node"),
+        }
+    }
+    silent.sort();
+    (found, silent)
+}
+
+pub(crate) fn message(node: NodeNumber, one: Carried) -> Timed {
+    let at = i64::try_from(one.at_us).unwrap_or(i64::MAX);
+    let at = jiff::Timestamp::from_microsecond(at).unwrap_or(jiff::Timestamp::MAX);
+    let (from, to) = match one.is_sent {
+        true => (one.local, one.remote),
+        false => (one.remote, one.local),
+    };
+    let step = LadderStep {
+        at: format!("{at:.6}"),
+        kind: "message".to_owned(),
+        what: one.text.lines().next().unwrap_or_default().to_owned(),
+        node: Some(NodeId(node).to_string()),
+        transport: Some(one.protocol.as_str().to_owned()),
+        from: Some(from.to_string()),
+        to: Some(to.to_string()),
+        is_sent: one.is_sent,
+        text: Some(one.text),
+        ..LadderStep::default()
+    };
+    (one.at_us, step)
+}
+
+/// The place of a commit among messages. Its time has no parts of a millisecond: the message that led to it
+/// came before.
+fn after(at: TimeMs) -> u64 {
+    at.0.saturating_mul(1_000).saturating_add(999)
+}
+
+fn decided(at: TimeMs, kind: &str, what: String) -> Timed {
+    let step = LadderStep {
+        at: at.rfc3339(),
+        kind: kind.to_owned(),
+        what,
+        ..LadderStep::default()
+    };
+    (after(at), step)
+}
+
+/// The events of a call. They begin with the commit that made it.
+fn events(rows: &dyn RowsRead, call: CallId, until: TimeMs) -> Vec<Timed> {
+    let name = call.to_string();
+    let mut key = event_key(call.index(), 0).to_vec();
+    // The first one itself is wanted too.
+    let first = rows.get(Table::Event, &key).map(|row| (key.clone(), row));
+    let mut page: Vec<_> = first.into_iter().collect();
+    let mut found = Vec::new();
+    let mut left = limits::LADDER_EVENTS_READ;
+    loop {
+        for (at, value) in std::mem::take(&mut page) {
+            left = left.saturating_sub(1);
+            let row = decode_row::<EventRow>(&value);
+            if row.as_ref().is_some_and(|row| row.at > until) {
+                return found;
+            }
+            let meant = row.filter(|row| row.entity == name);
+            let time = meant.as_ref().map(|row| row.at).unwrap_or_default();
+            if let Some(event) = meant.and_then(|row| view::operations::event(&at, row)) {
+                let (place, mut step) = decided(time, "event", event.kind);
+                step.fields = event.fields;
+                found.push((place, step));
+            }
+            key = at;
+        }
+        if left == 0 {
+            return found;
+        }
+        page = rows.scan(Table::Event, &[], Some(&key), limits::PAGE_MAX);
+        if page.is_empty() {
+            return found;
+        }
+    }
+}
+
+/// Why agents were chosen.
+fn choices(rows: &dyn RowsRead, call: CallId) -> Vec<Timed> {
+    let prefix = call.0.to_be_bytes();
+    let page = rows.scan(Table::Explanation, &prefix, None, limits::PAGE_MAX);
+    let rows = page
+        .iter()
+        .filter_map(|(_, value)| decode_row::<Explanation>(value));
+    let choices = rows.map(|row| {
+        let one = view::acd::explanation(&row);
+        let (winners, free) = (one.winners.join(", "), one.candidates_in_all);
+        let rule = &one.strategy;
+        let what = format!("{winners} selected from {free} eligible, strategy {rule}");
+        decided(row.at, "choice", what)
+    });
+    choices.collect()
+}
+
+/// Parties who were not heard, or heard nothing, at the end of their legs.
+fn lost_sound(known: &Known) -> Vec<Timed> {
+    let silent = known.sound.quality.iter().filter_map(|one| {
+        let seconds = one.silent_ms? / 1_000;
+        let mut legs = known.legs.iter();
+        let leg = legs.find(|leg| leg.id.to_string() == one.leg);
+        let at = leg.and_then(|leg| leg.ended_at).unwrap_or(known.until);
+        let what = format!("no audio from {} for {seconds} s", one.party);
+        Some(decided(at, "sound", what))
+    });
+    let deaf = known.sound.no_sound_to.iter().map(|party| {
+        let what = format!("no audio to {party}, as reported by the phone");
+        decided(known.until, "sound", what)
+    });
+    silent.chain(deaf).collect()
+}

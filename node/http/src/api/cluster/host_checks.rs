@@ -1,0 +1,128 @@
+//! Refusals that have to do with the nodes' machines: service addresses that would do harm, and
+//! changes for which the disks have no room.
+
+use std::net::IpAddr;
+
+use axum::extract::{Request, State};
+use axum::http::Method;
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use strowger_core::cluster::host::Bar;
+use strowger_core::site::{Site, TakeoverMode};
+use strowger_platform::fault::{Fault, code};
+use strowger_service::NodeContext;
+use strowger_service::error::Refused;
+
+/// A site file as it was sent.
+#[derive(Clone, Copy)]
+pub(crate) struct Named<'a> {
+    /// Its name.
+    pub file: &'a str,
+    /// Its text.
+    pub text: &'a str,
+}
+
+impl Named<'_> {
+    /// The file and the first line that names `address`.
+    fn place(self, address: IpAddr) -> String {
+        let wanted = [format!("\"{address}\""), format!("'{address}'")];
+        let names = |line: &str| wanted.iter().any(|text| line.contains(text.as_str()));
+        match (1..).zip(self.text.lines()).find(|(_, line)| names(line)) {
+            Some((number, _)) => format!("{}:{number}", self.file),
+            None => self.file.to_owned(),
+        }
+    }
+}
+
+/// Checks the service addresses of a site against the nodes and their networks, before the site
+/// is applied.
+pub(crate) async fn addresses_fit(
+    context: &NodeContext,
+    site: &Site,
+    source: Option<Named<'_>>,
+) -> Result<(), Fault> {
+    let refused = |address: IpAddr, what: String| {
+        let next = "correct service_addresses in [cluster]";
+        let fault = Fault::new(code::SITE_ADDRESS, what, next);
+        match source {
+            Some(source) => fault.at(source.place(address)),
+            None => fault,
+        }
+    };
+    context.gauges.networks_told().await;
+    let new: Vec<IpAddr> = {
+        let state = context.state.read();
+        for address in &site.service_addresses {
+            if let Some(why) = state.unfit(*address, site.takeover) {
+                let mut fault = refused(*address, strowger_api::reword(&why));
+                if state
+                    .unfit(*address, strowger_core::site::TakeoverMode::Reinvite)
+                    .is_none()
+                {
+                    fault.next +=
+                        ", or set takeover = \"reinvite\" there to use the nodes' own addresses";
+                }
+                return Err(fault);
+            }
+        }
+        let named = site.service_addresses.iter();
+        named
+            .filter(|address| !state.addresses.contains_key(address))
+            .copied()
+            .collect()
+    };
+    if site.takeover != TakeoverMode::Address {
+        return Ok(());
+    }
+    match context.gauges.answering(new).await {
+        None => Ok(()),
+        Some((address, mac)) => {
+            let why = strowger_api::reword(&Bar::Answers(mac).to_string());
+            let what = format!("{address}: {why}; a service address must be an unused IP address");
+            Err(refused(address, what))
+        }
+    }
+}
+
+/// Refuses sites, imports and customers while the disks have no room. Commands to agents, calls
+/// and nodes are allowed, and so is another admin token: they are small, and operators need them.
+pub async fn with_room(
+    State(context): State<std::sync::Arc<NodeContext>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let grows = matches!(
+        *request.method(),
+        Method::POST | Method::PUT | Method::PATCH
+    );
+    let path = request.uri().path();
+    let mends = [
+        "/v1/commands",
+        "/v1/desk/phone",
+        "/v1/nodes/invite",
+        // A customer who wants no more calls gets none.
+        "/v1/optouts",
+        "/v1/site/check",
+        "/v1/tokens/renew-admin",
+    ];
+    let pauses = path.starts_with("/v1/campaigns/") && path.ends_with("/pause");
+    // Logins and their revocation must keep working.
+    let is_login = ["/v1/session/", "/v1/logout", "/v1/users/"]
+        .iter()
+        .any(|prefix| path.starts_with(prefix));
+    // Like calls, conversations in progress can be finished.
+    let finishes = path.starts_with("/v1/interactions/")
+        && (path.ends_with("/commands") || path.ends_with("/messages"));
+    let mends = pauses || finishes || is_login || mends.contains(&path);
+    if grows && !mends && !context.gauges.has_room() {
+        return Refused(no_room()).into_response();
+    }
+    next.run(request).await
+}
+
+/// The error for a change that needs room on the disks.
+fn no_room() -> Fault {
+    let what = "the nodes' disks are nearly full, so new data is rejected";
+    let next = "free disk space; `strowger doctor` lists the affected nodes";
+    Fault::new(code::DISK_FULL, what, next)
+}

@@ -1,0 +1,169 @@
+//! Cluster status, nodes and membership changes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_cluster::{Liveness, MemberError};
+use strowger_core::ids::NodeId;
+use strowger_core::ports::NodeNumber;
+use strowger_core::time::TimeMs;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::peer::{self, PeerRequest, PeerStatus};
+use strowger_service::commit::note;
+use strowger_service::error::{Body, Refused};
+use strowger_service::security::principal::scope;
+use strowger_service::{NodeContext, view};
+use tokio::task::JoinSet;
+
+use crate::api::named::one;
+use crate::api::voicemail::has_lost_sound;
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+type One<T> = Result<Json<T>, Refused>;
+
+/// Returns the cluster status.
+#[utoipa::path(get, path = "/v1/cluster", responses((status = 200, body = api::Cluster)))]
+pub async fn cluster(State(context): Shared) -> Json<api::Cluster> {
+    let id = context.cluster.cluster_id().to_string();
+    let figures = context.cluster.figures();
+    let members = context.cluster.members();
+    let (name, reach) = (context.cluster.name(), context.reach(&members));
+    let (recordings, messages) = context.gauges.lost_sounds();
+    let state = context.state.read();
+    let mut cluster = view::cluster::cluster(&state, name, &id, &figures, &reach);
+    if scope().is_clients() {
+        // They say how many calls there are for others too.
+        cluster.service_addresses.clear();
+    } else {
+        let lost = state.messages.values().filter(|row| row.is_message());
+        let lost = lost.filter(|row| has_lost_sound(row, &messages)).count();
+        cluster.continuous_backup = context
+            .continuous_backup
+            .borrow()
+            .as_ref()
+            .map(|progress| progress.view());
+        cluster.recordings_lost = recordings;
+        cluster.messages_lost = u64::try_from(lost).unwrap_or(u64::MAX);
+    }
+    Json(cluster)
+}
+
+/// Lists nodes, querying each for its status.
+#[utoipa::path(get, path = "/v1/nodes", responses((status = 200, body = [api::Node])))]
+pub async fn nodes(State(context): Shared) -> Json<Vec<api::Node>> {
+    Json(all_nodes(&context).await)
+}
+
+/// Returns a node.
+#[utoipa::path(get, path = "/v1/nodes/{id}", params(("id" = String, Path)),
+    responses((status = 200, body = api::Node), (status = 404, body = api::ErrorBody)))]
+pub async fn node(State(context): Shared, Path(id): Path<String>) -> One<api::Node> {
+    // A number alone is also a name of a node.
+    let wanted = id.parse::<NodeId>().map(|node| node.to_string());
+    let wanted = wanted.unwrap_or(id);
+    one(all_nodes(&context).await, "node", &wanted, |node| &node.id)
+}
+
+async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
+    let members = context.cluster.members();
+    let own = context.cluster.node();
+    let mut asking: JoinSet<(NodeNumber, Option<PeerStatus>)> = JoinSet::new();
+    for member in &members {
+        let (cluster, node) = (context.cluster.clone(), member.node);
+        let dead = matches!(member.liveness, Liveness::Dead { .. });
+        if node != own && !dead {
+            asking.spawn(async move {
+                let deadline = limits::PEER_STATUS_DEADLINE;
+                (
+                    node,
+                    peer::ask(&cluster, node, &PeerRequest::Status, deadline).await,
+                )
+            });
+        }
+    }
+    let mut answers = BTreeMap::new();
+    // While its calls hang, this node does not answer the others either.
+    if context.sign_of_life.missing().is_none() {
+        let status = peer::status(&context.cluster, &context.certificates, &context.blobs).await;
+        answers.insert(own, status);
+    }
+    while let Some(answer) = asking.join_next().await {
+        if let Ok((node, Some(status))) = answer {
+            answers.insert(node, status);
+        }
+    }
+    let last_log = context.cluster.figures().last_log;
+    let reach = context.reach(&members);
+    let mut nodes = view::cluster::nodes(&context.state.read(), &reach, &answers, last_log);
+    context.describe_unavailable(&mut nodes);
+    nodes
+}
+
+/// Removes a node that is down from the Raft group, before the state deletes it.
+pub(crate) async fn remove(context: &NodeContext, node: NodeId) -> Result<(), Refused> {
+    let up = context
+        .state
+        .read()
+        .nodes
+        .get(&node)
+        .is_some_and(|row| row.up);
+    if up {
+        let what = format!("{node} is up");
+        let next = "drain it and stop its daemon before removing it";
+        return Err(Refused(Fault::new(code::REFUSED, what, next)));
+    }
+    match context.cluster.remove(node.0).await {
+        // It was removed from the group earlier; the state may still have it.
+        Ok(()) | Err(MemberError::Unknown(_)) => Ok(()),
+        Err(MemberError::NoQuorum) => Err(Refused::no_quorum()),
+        Err(error) => {
+            let next = "check the cluster members with `strowger node list`";
+            Err(Refused(Fault::of(code::REFUSED, &error, next)))
+        }
+    }
+}
+
+/// Join token parameters.
+#[derive(Debug, Deserialize, utoipa::ToSchema)]
+pub struct Invite {
+    /// Lifetime in seconds.
+    ttl_s: u64,
+    /// Id of the new node. Defaults to the next unused id.
+    node: Option<u64>,
+}
+
+/// Creates a one-time join token.
+#[utoipa::path(post, path = "/v1/nodes/invite", request_body = Invite,
+    responses((status = 200, body = api::Invitation), (status = 409, body = api::ErrorBody),
+        (status = 503, body = api::ErrorBody)))]
+pub async fn invite(
+    State(context): Shared,
+    Body(wish): Body<Invite>,
+) -> Result<Json<api::Invitation>, Refused> {
+    context.majority().await?;
+    let ttl = wish.ttl_s.clamp(1, 7 * 24 * 3_600);
+    match context
+        .cluster
+        .invite(wish.node, Duration::from_secs(ttl))
+        .await
+    {
+        Ok(token) => {
+            note(&context).await?;
+            Ok(Json(api::Invitation {
+                token: token.to_string(),
+                expires_at: TimeMs(token.expires_ms).rfc3339(),
+            }))
+        }
+        Err(MemberError::NoQuorum) => Err(Refused::no_quorum()),
+        Err(error) => {
+            let next = "check the cluster members with `strowger node list`";
+            Err(Refused(Fault::of(code::REFUSED, &error, next)))
+        }
+    }
+}

@@ -1,0 +1,315 @@
+//! `POST /v1/commands`: translates an API command for the state machine, and responds after its commit.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use strowger_api as api;
+use strowger_core::acd::agent::Activity;
+use strowger_core::call::CallRow;
+use strowger_core::ids::{
+    AgentId, CallId, CustomerId, Extension, HoursName, NodeId, TenantId, TrunkName,
+};
+use strowger_core::state::command::{Action, Command};
+use strowger_core::time::TimeMs;
+use strowger_service::commit::{WORDS_MAX, applied, commit, note};
+use strowger_service::error::{Body, Refused};
+use strowger_service::{NodeContext, tenant};
+
+use super::acd::board::permit_callback;
+use super::acd::callbacks::callback_named;
+use super::acd::monitoring;
+use super::call::dial;
+use super::call::transfer::{passed_on, permit_answer};
+use super::cluster::nodes::remove;
+use super::desktop::{current_customer, session};
+use super::outbound::tasks;
+use super::pbx::forwarding;
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// Executes a command.
+#[utoipa::path(post, path = "/v1/commands", request_body = api::Command,
+    responses((status = 200, body = api::CommandOutcome), (status = 404, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
+pub async fn command(
+    State(context): Shared,
+    Body(command): Body<api::Command>,
+) -> Result<Json<api::CommandOutcome>, Refused> {
+    let api::Command { id, action } = command;
+    if id.is_empty() || id.chars().count() > WORDS_MAX {
+        return Err(Refused::bad_request(
+            "the command id is empty or too long",
+            "use 1 to 128 characters",
+        ));
+    }
+    context.permit_command(&action)?;
+    context.count_command(&action)?;
+    super::call::data::validate(&context, &action)?;
+    let tenant = tenant(&context.state.read()).unwrap_or_else(|| TenantId::from(""));
+    if let api::Action::CallCustomer { call, customer } = action {
+        let with = (call_named(call)?, customer.map(CustomerId::from));
+        session::attach(&context, (id.clone(), tenant), with).await?;
+        return Ok(done(id));
+    }
+    if let api::Action::CallDial {
+        extension,
+        to,
+        auto_answer,
+        data,
+    } = action
+    {
+        return dial::dial(&context, (id, tenant), (extension, to), auto_answer, data).await;
+    }
+    if session::writes(&action) {
+        session::write(&context, (id.clone(), tenant), action).await?;
+        return Ok(done(id));
+    }
+    if tasks::works_off(&action) || current_customer::serves(&action) {
+        let given = (id.clone(), tenant);
+        let begun = match tasks::works_off(&action) {
+            true => tasks::work_off(&context, given, action).await?,
+            false => current_customer::serve(&context, given, action).await?,
+        };
+        let mut answer = done(id);
+        answer.0.call = begun.map(|call| call.to_string());
+        return Ok(answer);
+    }
+    permit_answer(&context, &action)?;
+    permit_callback(&context, &action)?;
+    let later = begins_later(&context, &action);
+    monitoring::note(&context, &action);
+    let action = forwarding::dialled(&context, action).await;
+    let action = passed_on(&context, action).await?;
+    let action = wanted(action, context.now())?;
+    if let Action::Forget { node } = action {
+        // The group is changed before the command below could refuse a revoked token.
+        note(&context).await?;
+        remove(&context, node).await?;
+    }
+    let parked = match &action {
+        Action::Park { call, .. } => Some(*call),
+        _ => None,
+    };
+    let act = Command::Act {
+        id: id.clone(),
+        tenant,
+        action,
+    };
+    commit(&context, &act, limits::COMMIT_DEADLINE).await?;
+    if let Some(call) = parked {
+        // The next question is where.
+        let is_there = |row: &CallRow| row.parked_at().is_some();
+        applied(&context, |state| {
+            state.calls.get(&call).is_none_or(is_there)
+        })
+        .await;
+    }
+    let mut answer = done(id);
+    answer.0.later = later;
+    Ok(answer)
+}
+
+fn done(id: String) -> Json<api::CommandOutcome> {
+    Json(api::CommandOutcome {
+        id,
+        outcome: "done".to_owned(),
+        error: None,
+        call: None,
+        later: false,
+    })
+}
+
+/// True for a pause or sign-out that waits until the agent's call is over.
+fn begins_later(context: &NodeContext, action: &api::Action) -> bool {
+    let (name, is_pause) = match action {
+        api::Action::AgentPause { agent, .. } => (agent, true),
+        api::Action::AgentSignOut { agent } => (agent, false),
+        _ => return false,
+    };
+    let state = context.state.read();
+    let mut rows = state.agents.values();
+    let row = rows.find(|row| row.id.as_str() == name.as_str());
+    row.is_some_and(|row| match row.activity {
+        Activity::Offered(_) | Activity::Talking(_) => true,
+        Activity::WrapUp(_) => is_pause,
+        Activity::Idle => false,
+    })
+}
+
+pub(super) fn call_named(call: String) -> Result<CallId, Refused> {
+    call.parse()
+        .map_err(|_| Refused::not_found(format!("live call {call}")))
+}
+
+fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
+    let node = |text: String| {
+        text.parse::<NodeId>()
+            .map_err(|_| Refused::not_found(format!("node {text}")))
+    };
+    Ok(match action {
+        api::Action::AgentSignIn { agent, extension } => Action::SignIn {
+            agent: AgentId::from(agent),
+            extension: extension.map(Extension::from),
+        },
+        api::Action::AgentSignOut { agent } => Action::SignOut {
+            agent: AgentId::from(agent),
+        },
+        api::Action::AgentPause { agent, reason } => Action::Pause {
+            agent: AgentId::from(agent),
+            reason: reason.chars().take(WORDS_MAX).collect(),
+        },
+        api::Action::AgentReady { agent } => Action::Ready {
+            agent: AgentId::from(agent),
+        },
+        api::Action::CallTransfer {
+            call,
+            to,
+            by,
+            consult,
+        } => {
+            let (call, by) = (call_named(call)?, by.map(Extension::from));
+            if consult {
+                Action::Consult { call, to, by }
+            } else {
+                Action::Transfer { call, to, by }
+            }
+        }
+        api::Action::CallConnect {
+            call,
+            consult,
+            extension,
+        } => Action::Connect {
+            call: call_named(call)?,
+            consult: call_named(consult)?,
+            by: Extension::from(extension),
+        },
+        api::Action::CallComplete { call } => Action::Complete {
+            call: call_named(call)?,
+        },
+        api::Action::CallReconnect { call } => Action::Reconnect {
+            call: call_named(call)?,
+        },
+        api::Action::CallListen { call, at, mode } => Action::Listen {
+            call: call_named(call)?,
+            at: Extension::from(at),
+            mode: monitoring::mode(mode.as_deref())?,
+        },
+        api::Action::CallJoin { call, to, by } => Action::Join {
+            call: call_named(call)?,
+            to,
+            by: by.map(Extension::from),
+        },
+        api::Action::CallRecord { call, on } => Action::Record {
+            call: call_named(call)?,
+            on,
+        },
+        api::Action::CallPark { call, place, by } => Action::Park {
+            call: call_named(call)?,
+            place,
+            by: by.map(Extension::from),
+        },
+        api::Action::CallCustomer { .. }
+        | api::Action::CallDial { .. }
+        | api::Action::TaskNext { .. }
+        | api::Action::TaskAgain { .. }
+        | api::Action::OptOut { .. }
+        | api::Action::KeyField { .. }
+        | api::Action::Confirm { .. }
+        | api::Action::Lead { .. }
+        | api::Action::LeadCall { .. }
+        | api::Action::FaqOpened { .. }
+        | api::Action::CaseCall { .. } => {
+            return Err(Refused::bad_request(
+                "this command is not supported here",
+                "see /v1/openapi.json",
+            ));
+        }
+        api::Action::AgentExtendWrapUp { agent, by_s } => Action::ExtendWrapUp {
+            agent: AgentId::from(agent),
+            by_ms: by_s.saturating_mul(1_000),
+        },
+        api::Action::CallPrioritize { call, weight } => Action::Prioritize {
+            call: call_named(call)?,
+            weight,
+        },
+        api::Action::CallData { call, data } => Action::SetData {
+            call: call_named(call)?,
+            data,
+        },
+        api::Action::CallPrefer { call, agent } => Action::Prefer {
+            call: call_named(call)?,
+            agent: AgentId::from(agent),
+        },
+        api::Action::NodeDrain { node: id } => Action::Drain {
+            node: node(id)?,
+            on: true,
+        },
+        api::Action::NodeUndrain { node: id } => Action::Drain {
+            node: node(id)?,
+            on: false,
+        },
+        api::Action::NodeRemove { node: id } => Action::Forget { node: node(id)? },
+        api::Action::HoursOverride {
+            open: Some(_),
+            for_s: None,
+            ..
+        } => {
+            return Err(Refused::bad_request(
+                "a business hours override needs a duration",
+                "set for_s, in seconds",
+            ));
+        }
+        api::Action::HoursOverride { hours, open, for_s } => Action::Override {
+            hours: HoursName::from(hours),
+            open,
+            until: now.plus(for_s.unwrap_or(0).saturating_mul(1_000)),
+        },
+        api::Action::CallbackCancel { callback } => Action::Withdraw {
+            callback: callback_named(&callback)?,
+        },
+        api::Action::CallbackTake { caller } => Action::CallBack {
+            caller: caller
+                .parse()
+                .map_err(|_| Refused::not_found(format!("caller {caller}")))?,
+        },
+        api::Action::TrunkUse { trunk, on } => Action::UseTrunk {
+            trunk: TrunkName::from(trunk),
+            on,
+        },
+        api::Action::ExtensionForward {
+            extension,
+            anew,
+            always,
+            busy,
+            no_answer,
+            unreachable,
+            no_answer_s,
+        } => Action::Forward {
+            extension: Extension::from(extension),
+            wish: forwarding::wish(anew, [always, busy, no_answer, unreachable], no_answer_s),
+        },
+        api::Action::ExtensionDnd { extension, on } => Action::DoNotDisturb {
+            extension: Extension::from(extension),
+            on,
+        },
+        api::Action::CallHangup { .. }
+        | api::Action::Answer { .. }
+        | api::Action::Decline { .. }
+        | api::Action::Hold { .. }
+        | api::Action::Resume { .. }
+        | api::Action::CallLeg { .. }
+        | api::Action::CallSecret { .. }
+        | api::Action::Outcome { .. }
+        | api::Action::Note { .. }
+        | api::Action::Offer { .. }
+        | api::Action::Script { .. }
+        | api::Action::EndTalk { .. }
+        | api::Action::WrapUpMore { .. }
+        | api::Action::WrapUpDone { .. }
+        | api::Action::Help { .. }
+        | api::Action::HelpSeen { .. }
+        | api::Action::Message { .. } => session::wanted(action)?,
+    })
+}

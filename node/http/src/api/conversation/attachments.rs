@@ -1,0 +1,129 @@
+//! Uploads and downloads of attachments.
+
+use axum::Json;
+use axum::body::{Body, to_bytes};
+use axum::extract::{Path, Query, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::conversation::read;
+use strowger_core::ids::InteractionId;
+use strowger_core::limits::ATTACHMENT_BYTES;
+use strowger_service::crm::customers::{filled, reading};
+use strowger_service::error::Refused;
+use strowger_service::security::principal::Bearer;
+use strowger_service::{NodeContext, conversation, view};
+use tokio::sync::Semaphore;
+
+use super::{Shared, acting_agent, visible};
+
+const BINARY: &str = "application/octet-stream";
+/// Each upload holds its file in memory. Further ones wait.
+static UPLOADS: Semaphore = Semaphore::const_new(4);
+
+/// The metadata of an upload.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Upload {
+    /// The file name.
+    name: String,
+    /// The media type.
+    #[serde(rename = "type")]
+    media_type: Option<String>,
+}
+
+/// Uploads an attachment for a new conversation. It expires after a day unless this token sends it.
+#[utoipa::path(post, path = "/v1/attachments", params(Upload), request_body(content = String, content_type = "application/octet-stream"),
+    responses((status = 200, body = api::MessageAttachment), (status = 400, body = api::ErrorBody), (status = 413, body = api::ErrorBody)))]
+pub async fn upload(
+    State(context): Shared,
+    Query(file): Query<Upload>,
+    body: Body,
+) -> Result<Json<api::MessageAttachment>, Refused> {
+    store(&context, None, file, body).await
+}
+
+/// Uploads an attachment for a reply or draft.
+#[utoipa::path(post, path = "/v1/interactions/{id}/attachments", params(("id" = String, Path), Upload),
+    request_body(content = String, content_type = "application/octet-stream"),
+    responses((status = 200, body = api::MessageAttachment), (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody),
+        (status = 413, body = api::ErrorBody)))]
+pub async fn attach(
+    State(context): Shared,
+    Path(id): Path<String>,
+    Query(file): Query<Upload>,
+    body: Body,
+) -> Result<Json<api::MessageAttachment>, Refused> {
+    let (row, bearer) = (visible(&context, &id).await?, Bearer::present()?);
+    if acting_agent(&bearer).is_some_and(|agent| row.holder() != Some(&agent)) {
+        return Err(context.forbid(&bearer, &format!("is not handling {id}")));
+    }
+    store(&context, Some(row.id), file, body).await
+}
+
+async fn store(
+    context: &NodeContext,
+    id: Option<InteractionId>,
+    file: Upload,
+    body: Body,
+) -> Result<Json<api::MessageAttachment>, Refused> {
+    context.count_change(&Bearer::present()?)?;
+    let media_type = filled(file.media_type).unwrap_or_else(|| BINARY.to_owned());
+    if file.name.is_empty()
+        || file.name.contains(char::is_control)
+        || media_type.contains(char::is_control)
+    {
+        return Err(Refused::bad_request(
+            "invalid file name or media type",
+            "use one line of printable characters",
+        ));
+    }
+    let _permit = UPLOADS.acquire().await;
+    let bytes = to_bytes(body, ATTACHMENT_BYTES).await;
+    let bytes = bytes.map_err(|_| {
+        conversation::too_large(format!(
+            "the attachment exceeds {} MiB, or is incomplete",
+            ATTACHMENT_BYTES >> 20
+        ))
+    })?;
+    let stored = conversation::upload(context, id, &file.name, &media_type, &bytes).await?;
+    Ok(Json(view::conversation::attachment(&stored)))
+}
+
+/// Downloads an attachment. It is never served with the sender's media type, so a browser does not run it.
+#[utoipa::path(get, path = "/v1/interactions/{id}/attachments/{attachment}", params(("id" = String, Path), ("attachment" = String, Path)),
+    responses((status = 200, content_type = "application/octet-stream"), (status = 404, body = api::ErrorBody)))]
+pub async fn download(
+    State(context): Shared,
+    Path((id, attachment)): Path<(String, String)>,
+) -> Result<Response, Refused> {
+    let (id, missing) = (
+        visible(&context, &id).await?.id,
+        Refused::not_found(format!("attachment {attachment}")),
+    );
+    let found = reading(&context, move |rows| {
+        read::attachment(rows, attachment.parse().ok()?)
+    })
+    .await?;
+    let file = found
+        .filter(|found| found.conversation == Some(id))
+        .ok_or(missing)?
+        .file;
+    let bytes = conversation::download(&context, file.id).await?;
+    // RFC 8187.
+    let escape = |byte: u8| match byte.is_ascii_alphanumeric() || b".-_".contains(&byte) {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    let disposition = format!(
+        "attachment; filename*=UTF-8''{}",
+        file.name.bytes().map(escape).collect::<String>()
+    );
+    let headers = [
+        (header::CONTENT_TYPE, BINARY),
+        (header::CONTENT_DISPOSITION, disposition.as_str()),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (header::CACHE_CONTROL, "no-store"),
+    ];
+    Ok((headers, bytes).into_response())
+}

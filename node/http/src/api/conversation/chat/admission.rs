@@ -1,0 +1,215 @@
+//! Which chat a request is for, whether its origin is allowed, and the address that its rate limits apply to.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, FromRequestParts, Query};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderName, Uri, header};
+use ipnet::IpNet;
+use serde::Deserialize;
+use strowger_core::conversation::Medium;
+use strowger_core::ids::{AccountId, TenantId};
+use strowger_core::site::{AccountSpec, Site};
+use strowger_platform::fault::{Fault, code};
+use strowger_service::conversation::chat_limits::Rate;
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, tenant};
+
+use crate::api::listen::Peer;
+use crate::api::pages;
+
+/// An admitted request for a configured chat.
+pub(super) struct Client {
+    pub context: Arc<NodeContext>,
+    pub tenant: TenantId,
+    pub account: AccountId,
+    pub address: IpAddr,
+}
+
+#[derive(Deserialize)]
+struct ChatQuery {
+    #[serde(default)]
+    name: String,
+}
+
+impl FromRequestParts<Arc<NodeContext>> for Client {
+    type Rejection = Refused;
+
+    async fn from_request_parts(
+        parts: &mut Parts,
+        context: &Arc<NodeContext>,
+    ) -> Result<Self, Refused> {
+        let Query(ChatQuery { name }) = Query::try_from_uri(&parts.uri)
+            .map_err(|error| Refused::bad_request(error.body_text(), "use ?name=CHAT"))?;
+        let site = current_site(context).ok_or_else(|| unknown(&name))?;
+        let mut chats = site.accounts.iter().filter(|(id, _)| {
+            id.medium() == Medium::Chat && (name.is_empty() || id.name() == name)
+        });
+        let (Some((account, spec)), None) = (chats.next(), chats.next()) else {
+            return Err(unknown(&name));
+        };
+        // Apps and kiosks send no origin. The check only stops other websites from embedding the chat.
+        if let Some(origin) = parts.headers.get(header::ORIGIN) {
+            let origin = String::from_utf8_lossy(origin.as_bytes());
+            if !spec.chat.allows(&origin) && !is_hosted_page(context, &site, &parts.headers) {
+                let what = format!("origin {origin:.200} may not use chat {}", account.name());
+                return Err(Fault::new(
+                    code::CHAT_NOT_ENABLED,
+                    what,
+                    "add it to `origins` under [[chat]]",
+                )
+                .into());
+            }
+        }
+        let peer = parts.extensions.get::<ConnectInfo<Peer>>();
+        let peer = peer.map_or(IpAddr::from([0, 0, 0, 0]), |ConnectInfo(Peer(address))| {
+            address.ip()
+        });
+        Ok(Self {
+            context: Arc::clone(context),
+            tenant: site.tenant.clone(),
+            account: account.clone(),
+            address: client_address(peer, &parts.headers, &spec.chat.proxies),
+        })
+    }
+}
+
+impl Client {
+    pub(super) fn site(&self) -> Result<Arc<Site>, Refused> {
+        current_site(&self.context).ok_or_else(|| unknown(self.account.name()))
+    }
+
+    /// The current settings. A site change may have removed them.
+    pub(super) fn spec(&self) -> Result<AccountSpec, Refused> {
+        self.site()?
+            .accounts
+            .get(&self.account)
+            .cloned()
+            .ok_or_else(|| unknown(self.account.name()))
+    }
+
+    pub(super) fn count(&self, rate: Rate) -> Result<(), Refused> {
+        Ok(self.context.chat.count(self.address, rate)?)
+    }
+
+    pub(super) fn count_request(&self) -> Result<(), Refused> {
+        self.count(Rate::Requests(self.spec()?.chat.messages_per_minute))
+    }
+}
+
+fn current_site(context: &NodeContext) -> Option<Arc<Site>> {
+    let state = context.state.read();
+    tenant(&state).and_then(|tenant| state.site(&tenant).cloned())
+}
+
+fn unknown(name: &str) -> Refused {
+    let next = "name a [[chat]] of the site file in data-chat or ?name=";
+    Fault::new(
+        code::CHAT_NOT_ENABLED,
+        format!("no chat named \"{name:.100}\""),
+        next,
+    )
+    .into()
+}
+
+/// The last hop that is not a trusted proxy. Earlier entries of X-Forwarded-For are the client's own claims.
+fn client_address(peer: IpAddr, headers: &HeaderMap, proxies: &[IpNet]) -> IpAddr {
+    let lines = headers.get_all("x-forwarded-for").iter();
+    let mut hops = lines
+        .flat_map(|line| line.as_bytes().split(|byte| *byte == b','))
+        .map(|hop| {
+            let hop = std::str::from_utf8(hop).ok()?.trim();
+            hop.parse::<IpAddr>()
+                .or_else(|_| hop.parse::<SocketAddr>().map(|with_port| with_port.ip()))
+                .ok()
+        });
+    let mut address = peer.to_canonical();
+    while proxies.iter().any(|network| network.contains(&address))
+        && let Some(Some(hop)) = hops.next_back()
+    {
+        address = hop.to_canonical();
+    }
+    address
+}
+
+fn uri_in(headers: &HeaderMap, name: HeaderName) -> Option<Uri> {
+    headers.get(name)?.to_str().ok()?.parse().ok()
+}
+
+fn address_of(uri: &Uri) -> Option<IpAddr> {
+    uri.host()?
+        .trim_matches(['[', ']'])
+        .replace("localhost", "127.0.0.1")
+        .parse()
+        .ok()
+}
+
+/// True for the origin of `/chat` on any node.
+fn is_hosted_page(context: &NodeContext, site: &Site, headers: &HeaderMap) -> bool {
+    let origin =
+        uri_in(headers, header::ORIGIN).filter(|origin| origin.port_u16() == pages::port(headers));
+    origin.is_some_and(|origin| match address_of(&origin) {
+        Some(address) => {
+            address.is_loopback()
+                || site.service_addresses.contains(&address)
+                || pages::node_addresses(context).contains(&address)
+        }
+        None => site
+            .web
+            .as_ref()
+            .is_some_and(|web| origin.host() == Some(web.name.as_str())),
+    })
+}
+
+/// The nodes, for a client that addresses one of them directly. A DNS name fails over by itself, and its visitors
+/// learn no internal address.
+pub(super) fn failover_nodes(context: &NodeContext, headers: &HeaderMap) -> Vec<IpAddr> {
+    let nodes = pages::node_addresses(context);
+    let host = uri_in(headers, header::HOST).as_ref().and_then(address_of);
+    let is_direct =
+        host.is_some_and(|host| nodes.contains(&host)) && !headers.contains_key("x-forwarded-for");
+    if is_direct { nodes } else { Vec::new() }
+}
+
+/// The base URLs of [`failover_nodes`].
+pub(super) fn failover_urls(context: &NodeContext, headers: &HeaderMap) -> Vec<String> {
+    let url = |node: IpAddr| {
+        let (scheme, port) = if node.is_loopback() {
+            ("http", 80)
+        } else {
+            ("https", 443)
+        };
+        format!(
+            "{scheme}://{}",
+            SocketAddr::new(node, pages::port(headers).unwrap_or(port))
+        )
+    };
+    failover_nodes(context, headers)
+        .into_iter()
+        .map(url)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_trusted_proxies_name_the_client() {
+        let proxies: [IpNet; 1] = ["10.0.0.0/8".parse().expect("a network")];
+        for (peer, forwarded, client) in [
+            ("192.0.2.1", "198.51.100.1", "192.0.2.1"),
+            ("10.0.0.1", "198.51.100.1, 192.0.2.1, 10.0.0.2", "192.0.2.1"),
+            ("10.0.0.1", "[2001:db8::1]:4711", "2001:db8::1"),
+            ("10.0.0.1", "198.51.100.1, unknown", "10.0.0.1"),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.insert("x-forwarded-for", forwarded.parse().expect("a header"));
+            assert_eq!(
+                client_address(peer.parse().expect("an address"), &headers, &proxies).to_string(),
+                client
+            );
+        }
+    }
+}

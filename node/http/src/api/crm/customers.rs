@@ -1,0 +1,527 @@
+//! Customers: lists and cards are read from rows, changes and imports are proposed as commands.
+//!
+//! Numbers and the values of fields are normalised here, before they are proposed.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, Query, State};
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::crm::from_file::FileColumns;
+use strowger_core::crm::merge::{former_of, present_id, read_merged};
+use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::crm::segmentation::customers_in;
+use strowger_core::crm::{Customer, ImportRow, Interaction, Profile, Reject, keys};
+use strowger_core::ids::{CustomerId, TenantId};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::state::command::{CrmChange, Reply};
+use strowger_core::state::decode_row;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::masking::Mask;
+use strowger_service::commit::stored;
+use strowger_service::crm::customers::{
+    Written, bad, by_name, desk, line_written, number_of, page_limit, profile, propose, reading,
+};
+use strowger_service::error::{Body, Refused};
+use strowger_service::outbound::do_not_call;
+use strowger_service::security::principal::Bearer;
+use strowger_service::{NodeContext, view};
+use strowger_table::crm::forbids_calls;
+
+use super::batch_import::{self, Portion, Row, Upload};
+use super::{merge, name_search};
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// Customer filters.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Wanted {
+    /// Phone number in national or international format.
+    number: Option<String>,
+    /// Prefix of the name or of any word in it; any substring for Chinese names.
+    name: Option<String>,
+    /// Fuzzy search: also matches `name` or `number` against customer ids, and ignores word order and umlaut
+    /// spelling. Results are not paginated.
+    loose: Option<bool>,
+    /// Filter by segment.
+    segment: Option<String>,
+    /// Cursor: id of the last customer on the previous page.
+    after: Option<String>,
+    /// Page size, at most 1,000.
+    limit: Option<usize>,
+}
+
+/// Pagination parameters.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Page {
+    /// Cursor or line number of the last item on the previous page.
+    after: Option<String>,
+    /// Page size, at most 1,000.
+    limit: Option<usize>,
+}
+
+impl Page {
+    fn limit(&self) -> usize {
+        page_limit(self.limit)
+    }
+}
+
+/// Lists customers by id, number, name or segment.
+#[utoipa::path(get, path = "/v1/customers", params(Wanted),
+    responses((status = 200, body = [api::Customer])))]
+pub async fn list(
+    State(context): Shared,
+    Query(wanted): Query<Wanted>,
+) -> Result<Json<Vec<api::Customer>>, Refused> {
+    let (tenant, site) = desk(&context)?;
+    let limit = page_limit(wanted.limit);
+    let number = wanted.number.as_deref().filter(|text| !text.is_empty());
+    let name = wanted.name.filter(|name| !name.is_empty());
+    let is_loose = wanted.loose == Some(true);
+    let id = number.or(name.as_deref()).filter(|_| is_loose);
+    let id = id.map(CustomerId::from);
+    let number = match number.map(|text| number_of(&site.numbering, text)) {
+        Some(Err(_)) if is_loose => None,
+        number => number.transpose().map_err(bad)?,
+    };
+    if number.is_some() {
+        context.permit_numbers()?;
+    }
+    if name.is_some() {
+        context.permit_names()?;
+    }
+    let segment = wanted.segment.filter(|name| !name.is_empty());
+    if let Some(name) = &segment
+        && site.segment(name).is_none()
+    {
+        let known = site.standing.segments.iter().map(|one| one.name.as_str());
+        return Err(Refused::unknown("segment", name, known));
+    }
+    let found = reading(&context, move |rows| {
+        let after = wanted.after.filter(|after| !after.is_empty());
+        let after = after.map(CustomerId::from);
+        if let Some(name) = &segment {
+            return customers_in(rows, &tenant, name, after.as_ref(), limit);
+        }
+        if let Some(id) = id {
+            let own = read_customer(rows, &tenant, &present_id(rows, &tenant, id));
+            let mut found = Vec::from_iter(own);
+            if let Some(number) = number {
+                found.extend(customers_with(rows, &tenant, number));
+            } else if let Some(name) = &name {
+                found.extend(name_search::by_words(rows, &tenant, name, limit));
+            }
+            let mut seen = BTreeSet::new();
+            found.retain(|one| seen.insert(one.profile.id.clone()));
+            return found;
+        }
+        match (number, name) {
+            (Some(number), _) => customers_with(rows, &tenant, number),
+            (None, Some(name)) => by_name(rows, &tenant, &name, after.as_ref(), limit),
+            (None, None) => by_id(rows, &tenant, after.as_ref(), limit),
+        }
+    });
+    let (found, mask) = (found.await?, Bearer::present()?.mask);
+    let shown = found.iter().take(limit).map(view::crm::customer);
+    Ok(Json(shown.map(|one| mask.customer(one)).collect()))
+}
+
+fn by_id(
+    rows: &dyn RowsRead,
+    tenant: &TenantId,
+    after: Option<&CustomerId>,
+    limit: usize,
+) -> Vec<Customer> {
+    let after = after.map(|id| keys::customer(tenant, id));
+    let prefix = keys::customers(tenant);
+    let page = rows.scan(Table::Customer, &prefix, after.as_deref(), limit);
+    page.iter().filter_map(|(_, row)| decode_row(row)).collect()
+}
+
+/// Returns a customer with recent contacts, newest first. The id of a merged customer resolves to the surviving
+/// one.
+#[utoipa::path(get, path = "/v1/customers/{id}", params(("id" = String, Path), Page),
+    responses((status = 200, body = api::CustomerCard), (status = 404, body = api::ErrorBody)))]
+pub async fn card(
+    State(context): Shared,
+    Path(id): Path<String>,
+    Query(page): Query<Page>,
+) -> Result<Json<api::CustomerCard>, Refused> {
+    let (tenant, site) = desk(&context)?;
+    let limit = page.limit();
+    let named = CustomerId::from(id.as_str());
+    let after = match page.after.as_deref().filter(|after| !after.is_empty()) {
+        None => None,
+        Some(cursor) => Some(
+            hex::decode(cursor)
+                .ok()
+                .filter(|place| place.len() == 16)
+                .ok_or_else(|| bad(format!("invalid timeline cursor \"{cursor}\"")))?,
+        ),
+    };
+    let mask = Bearer::present()?.mask;
+    let found = reading(&context, move |rows| {
+        let customer = read_customer(rows, &tenant, &present_id(rows, &tenant, named))?;
+        let own = &customer.profile.id;
+        let timeline = keys::timeline(&tenant, own);
+        let mut records = match after {
+            None => view::desktop::records_of_customer(rows, &site, own, None),
+            Some(_) => Vec::new(),
+        };
+        if mask.hides_names() {
+            view::desktop::hide_records(&mut records);
+        }
+        let merged = former_of(rows, &tenant, own).into_iter();
+        let after = after.map(|place| [timeline.as_slice(), &place].concat());
+        let contacts = rows.scan(Table::Interaction, &timeline, after.as_deref(), limit);
+        let interactions = contacts.iter().filter_map(|(key, row)| {
+            let place = key.get(timeline.len()..).unwrap_or_default();
+            let contact: Interaction = decode_row(row)?;
+            Some(view::crm::interaction(place, &contact))
+        });
+        let mut standing = view::crm::standing(&site, &customer);
+        mask.standing(&mut standing);
+        Some(api::CustomerCard {
+            standing,
+            interactions: interactions.collect(),
+            records,
+            merged: merged.map(|one| one.from.to_string()).collect(),
+            customer: mask.customer(view::crm::customer(&customer)),
+        })
+    });
+    let found = found.await?;
+    found
+        .map(Json)
+        .ok_or_else(|| Refused::not_found(format!("customer {id}")))
+}
+
+/// A profile as it was meant by somebody who does not see all of the one before: what comes back as it was
+/// shown stays.
+fn restored(mask: &Mask, old: &Profile, mut written: Written) -> Written {
+    written.name = mask.restored(&written.name, &old.name);
+    for (name, text) in &mut written.fields {
+        let before = old.fields.get(name).map_or("", String::as_str);
+        *text = mask.restored(text, before);
+    }
+    let numbers = old.numbers.iter().map(ToString::to_string);
+    put_back(mask, numbers.collect(), &mut written.numbers);
+    // An order number looks like a telephone number.
+    put_back(mask, old.tags.iter().cloned().collect(), &mut written.tags);
+    written
+}
+
+/// Puts texts back into a list where they came back as they were shown.
+fn put_back(mask: &Mask, mut before: Vec<String>, written: &mut [String]) {
+    for text in written {
+        let is_meant = |one: &String| mask.text(one) == text.as_str();
+        if let Some(place) = before.iter().position(is_meant) {
+            *text = before.remove(place);
+        }
+    }
+}
+
+/// Writes a profile and returns the customer as stored.
+async fn write(
+    context: &NodeContext,
+    id: Option<String>,
+    profile: Profile,
+    expected: Option<u64>,
+) -> Result<Json<api::Customer>, Refused> {
+    let (tenant, _) = desk(context)?;
+    let flagged = (tenant.clone(), profile.clone());
+    let reply = propose(context, id, CrmChange::Put { profile, expected }).await?;
+    let unlisted = reading(context, move |rows| {
+        do_not_call::unlisted(rows, &flagged.0, &flagged.1)
+    });
+    for change in do_not_call::changes(&unlisted.await?, do_not_call::FLAGGED) {
+        propose(context, None, change).await?;
+    }
+    let Reply::Customer { id, version } = reply else {
+        return Err(Refused(Fault::new(
+            code::OUTCOME_UNKNOWN,
+            "unexpected reply from the cluster",
+            "check the current state",
+        )));
+    };
+    let who = id.clone();
+    let found = stored(context, move |rows| {
+        let found = read_customer(rows, &tenant, &who);
+        found.filter(|found| found.version >= version)
+    });
+    let found = found.await?;
+    let found = found.ok_or_else(|| Refused::not_found(format!("customer {id}")))?;
+    let mask = Bearer::present()?.mask;
+    Ok(Json(mask.customer(view::crm::customer(&found))))
+}
+
+fn written(body: api::CustomerProfile) -> (Option<String>, Option<u64>, Written) {
+    let written = Written {
+        name: body.name,
+        tier: body.tier,
+        tags: body.tags,
+        fields: body.fields,
+        numbers: body.numbers,
+        owner: body.owner,
+        client: body.client,
+    };
+    (body.command, body.version, written)
+}
+
+/// Creates a customer with a generated id.
+#[utoipa::path(post, path = "/v1/customers", request_body = api::CustomerProfile,
+    responses((status = 200, body = api::Customer), (status = 400, body = api::ErrorBody)))]
+pub async fn create(
+    State(context): Shared,
+    Body(body): Body<api::CustomerProfile>,
+) -> Result<Json<api::Customer>, Refused> {
+    let (_, site) = desk(&context)?;
+    let (command, _, written) = written(body);
+    let profile = profile(&site, CustomerId::from(""), written, None).map_err(bad)?;
+    write(&context, command, profile, Some(0)).await
+}
+
+/// Creates or replaces a customer.
+#[utoipa::path(put, path = "/v1/customers/{id}", params(("id" = String, Path)),
+    request_body = api::CustomerProfile,
+    responses((status = 200, body = api::Customer), (status = 400, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody)))]
+pub async fn put(
+    State(context): Shared,
+    Path(id): Path<String>,
+    Body(body): Body<api::CustomerProfile>,
+) -> Result<Json<api::Customer>, Refused> {
+    let (tenant, site) = desk(&context)?;
+    let (command, version, mut written) = written(body);
+    let (id, mask) = (CustomerId::from(id), Bearer::present()?.mask);
+    let customer = id.clone();
+    let old = reading(&context, move |rows| {
+        read_customer(rows, &tenant, &customer)
+    })
+    .await?;
+    let old = old.map(|old| old.profile);
+    if let Some(old) = old.as_ref().filter(|_| !mask.is_open()) {
+        written = restored(&mask, old, written);
+    }
+    let profile = profile(&site, id, written, old.as_ref()).map_err(bad)?;
+    write(&context, command, profile, version).await
+}
+
+/// Partially updates a customer.
+#[utoipa::path(patch, path = "/v1/customers/{id}", params(("id" = String, Path)),
+    request_body = api::CustomerPatch,
+    responses((status = 200, body = api::Customer), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
+pub async fn patch(
+    State(context): Shared,
+    Path(id): Path<String>,
+    Body(body): Body<api::CustomerPatch>,
+) -> Result<Json<api::Customer>, Refused> {
+    let (tenant, site) = desk(&context)?;
+    let customer = CustomerId::from(id.as_str());
+    let found = reading(&context, move |rows| {
+        read_customer(rows, &tenant, &customer)
+    })
+    .await?;
+    let Some(found) = found else {
+        return Err(merge::missing(&context, &id).await);
+    };
+    let old = found.profile;
+    let mut fields = old.fields.clone();
+    for (name, text) in body.fields {
+        match text {
+            Some(text) => drop(fields.insert(name, text)),
+            None => drop(fields.remove(&name)),
+        }
+    }
+    let numbers = || old.numbers.iter().map(ToString::to_string).collect();
+    let written = Written {
+        name: body.name.unwrap_or_else(|| old.name.clone()),
+        tier: body.tier.or_else(|| old.tier.clone()),
+        tags: body
+            .tags
+            .unwrap_or_else(|| old.tags.iter().cloned().collect()),
+        fields,
+        numbers: body.numbers.unwrap_or_else(numbers),
+        owner: body
+            .owner
+            .or_else(|| old.owner.as_ref().map(ToString::to_string)),
+        client: body
+            .client
+            .or_else(|| old.client.as_ref().map(ToString::to_string)),
+    };
+    let written = restored(&Bearer::present()?.mask, &old, written);
+    let profile = profile(&site, old.id.clone(), written, Some(&old)).map_err(bad)?;
+    // Without a version, a change made since this read would be overwritten unnoticed.
+    let expected = Some(body.version.unwrap_or(found.version));
+    write(&context, body.command, profile, expected).await
+}
+
+/// Deletes a customer with their timeline, records, cases and history. CDRs are retained.
+#[utoipa::path(delete, path = "/v1/customers/{id}", params(("id" = String, Path)),
+    responses((status = 200), (status = 404, body = api::ErrorBody)))]
+pub async fn remove(
+    State(context): Shared,
+    Path(id): Path<String>,
+) -> Result<Json<serde_json::Value>, Refused> {
+    let customer = CustomerId::from(id.as_str());
+    loop {
+        let customer = customer.clone();
+        if propose(&context, None, CrmChange::Delete { customer }).await? != Reply::More {
+            return Ok(Json(serde_json::json!({ "id": id })));
+        }
+    }
+}
+
+/// Imports a batch of customers.
+#[utoipa::path(post, path = "/v1/customers/import", request_body = api::CustomerUpload,
+    responses((status = 200, body = api::CustomerImport), (status = 400, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
+pub async fn import(
+    State(context): Shared,
+    Body(upload): Body<api::CustomerUpload>,
+) -> Result<Json<api::CustomerImport>, Refused> {
+    batch_import::take(&context, prepare(&context, upload)?).await
+}
+
+/// Prepares a batch of customers.
+pub(crate) fn prepare(
+    context: &NodeContext,
+    upload: api::CustomerUpload,
+) -> Result<Upload, Refused> {
+    let (tenant, site) = desk(context)?;
+    let (rows, mask) = (upload.rows, Bearer::present()?.mask);
+    let columns: BTreeSet<String> = upload.columns.into_iter().collect();
+    let overwrites = upload.overwrite;
+    let portion = Portion {
+        import: upload.import,
+        offset: upload.offset,
+        restart: upload.restart,
+        last: upload.last,
+        rows: rows.len(),
+        rejects: upload.rejects,
+        columns: columns.clone(),
+        overwrites,
+    };
+    let read = move |stored: &dyn RowsRead| -> batch_import::Rows {
+        let file = FileColumns {
+            names: &columns,
+            overwrites,
+        };
+        let all_merged = keys::customers(&site.tenant);
+        let has_merged = !stored.scan(Table::Merged, &all_merged, None, 1).is_empty();
+        // A later row with the same id counts, also if it says what is stored now.
+        let mut changed: BTreeSet<CustomerId> = BTreeSet::new();
+        let mut profile_of = |row| -> Result<Row, String> {
+            let (id, mut written) = line_written(row)?;
+            let is_needed = !mask.is_open() || !file.names.is_empty();
+            let known = is_needed.then(|| read_customer(stored, &site.tenant, &id));
+            let known = known.flatten();
+            // Texts that the sender does not see stay as they are.
+            if let Some(old) = known.as_ref().filter(|_| !mask.is_open()) {
+                written = restored(&mask, &old.profile, written);
+            }
+            let row = profile(&site, id, written, None)?;
+            if has_merged && let Some(merged) = read_merged(stored, &site.tenant, &row.id) {
+                return Ok(Row::Merged(row, merged.into));
+            }
+            let is_same = !file.names.is_empty() && says_nothing(file, known.as_ref(), &row)?;
+            if is_same && !forbids_calls(&row.fields) && !changed.contains(&row.id) {
+                return Ok(Row::Same(None));
+            }
+            changed.insert(row.id.clone());
+            Ok(Row::Customer(row))
+        };
+        let rows = rows.into_iter().map(|row| (row.line, profile_of(row)));
+        rows.collect()
+    };
+    Ok(Upload {
+        tenant,
+        portion,
+        read: Box::new(read),
+    })
+}
+
+/// True if a row of a file says nothing new about a customer.
+///
+/// # Errors
+/// It would make a customer of whom nothing is known, or too much of one.
+fn says_nothing(
+    file: FileColumns<'_>,
+    known: Option<&Customer>,
+    row: &Profile,
+) -> Result<bool, String> {
+    if known.is_none() && row.name.is_empty() && row.numbers.is_empty() {
+        let what = "a new customer needs a name or a number; assign columns with --map";
+        return Err(what.to_owned());
+    }
+    let (whole, hashes) = file.customer(known, row.clone());
+    whole.check()?;
+    Ok(known.is_some_and(|known| known.profile == whole && known.copied == hashes))
+}
+
+/// Lists running and finished imports.
+#[utoipa::path(get, path = "/v1/imports", responses((status = 200, body = [api::CustomerImport])))]
+pub async fn imports(State(context): Shared) -> Result<Json<Vec<api::CustomerImport>>, Refused> {
+    let (tenant, _) = desk(&context)?;
+    let found = reading(&context, move |rows| {
+        let prefix = keys::imports(&tenant);
+        let page = rows.scan(Table::CustomerImport, &prefix, None, limits::PAGE_MAX);
+        let rows = page.iter().filter_map(|(_, row)| decode_row(row));
+        rows.map(|row: ImportRow| view::crm::import(&row)).collect()
+    });
+    Ok(Json(found.await?))
+}
+
+/// Returns an import's progress.
+#[utoipa::path(get, path = "/v1/imports/{id}", params(("id" = String, Path)),
+    responses((status = 200, body = api::CustomerImport), (status = 404, body = api::ErrorBody)))]
+pub async fn progress(
+    State(context): Shared,
+    Path(id): Path<String>,
+) -> Result<Json<api::CustomerImport>, Refused> {
+    let (tenant, _) = desk(&context)?;
+    let key = keys::import(&tenant, &id);
+    let found = reading(&context, move |rows| {
+        decode_row::<ImportRow>(&rows.get(Table::CustomerImport, &key)?)
+    });
+    let found = found.await?;
+    found
+        .map(|row| Json(view::crm::import(&row)))
+        .ok_or_else(|| Refused::not_found(format!("import {id}")))
+}
+
+/// Lists an import's rejected rows in file order.
+#[utoipa::path(get, path = "/v1/imports/{id}/rejects", params(("id" = String, Path), Page),
+    responses((status = 200, body = [api::CustomerReject])))]
+pub async fn rejects(
+    State(context): Shared,
+    Path(id): Path<String>,
+    Query(page): Query<Page>,
+) -> Result<Json<Vec<api::CustomerReject>>, Refused> {
+    let (tenant, _) = desk(&context)?;
+    let limit = page.limit();
+    let after = match page.after.as_deref().filter(|after| !after.is_empty()) {
+        None => None,
+        Some(line) => {
+            let line = line
+                .parse()
+                .map_err(|_| bad(format!("invalid line number \"{line}\"")))?;
+            Some(keys::reject(&tenant, &id, line))
+        }
+    };
+    let found = reading(&context, move |rows| {
+        let prefix = keys::rejects(&tenant, &id);
+        let page = rows.scan(Table::CustomerImport, &prefix, after.as_deref(), limit);
+        let lines = page.iter().filter_map(|(_, row)| decode_row(row));
+        lines
+            .map(|Reject { line, reason }| api::CustomerReject {
+                line,
+                reason: strowger_api::reword(&reason),
+            })
+            .collect()
+    });
+    Ok(Json(found.await?))
+}

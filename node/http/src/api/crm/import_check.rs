@@ -1,0 +1,105 @@
+//! Dry runs of imports. They have their own route, because an older node would ignore a flag and store the rows.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use strowger_api as api;
+use strowger_api::CustomerReject;
+use strowger_core::conversation::Medium;
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::ids::CampaignName;
+use strowger_core::ports::RowsRead;
+use strowger_core::site::Site;
+use strowger_dialplan::phone;
+use strowger_service::NodeContext;
+use strowger_service::crm::customers::{bad, desk, reading};
+use strowger_service::error::{Body, Refused};
+use strowger_service::security::principal::Bearer;
+
+use super::{batch_import, cases, customers, records};
+use crate::api::outbound::campaigns;
+use crate::limits::IMPORT_UPLOAD_ROWS;
+
+/// Validates rows without storing them, and returns the invalid ones.
+#[utoipa::path(post, path = "/v1/imports/check", request_body = api::ImportCheck,
+    responses((status = 200, body = Vec<CustomerReject>), (status = 400, body = api::ErrorBody)))]
+pub async fn check(
+    State(context): State<Arc<NodeContext>>,
+    Body(rows): Body<api::ImportCheck>,
+) -> Result<Json<Vec<CustomerReject>>, Refused> {
+    if rows.tasks.len() + rows.cases.len() + rows.numbers.len() > IMPORT_UPLOAD_ROWS {
+        return Err(bad(format!(
+            "the batch has more than {IMPORT_UPLOAD_ROWS} rows"
+        )));
+    }
+    let bearer = Bearer::present()?;
+    let is_dnc = rows.customers.is_none()
+        && rows.records.is_none()
+        && rows.cases.is_empty()
+        && rows.tasks.is_empty();
+    if bearer.scope.is_clients() && !is_dnc {
+        return Err(context.forbid(&bearer, "may import only do-not-call numbers"));
+    }
+    let (_, site) = desk(&context)?;
+    let mut rejects = Vec::new();
+    if let Some(upload) = rows.customers {
+        rejects.extend(batch_import::check(&context, customers::prepare(&context, upload)?).await?);
+    }
+    if let Some(upload) = rows.records {
+        rejects.extend(
+            batch_import::check(&context, records::prepare(&context, &rows.target, upload)?)
+                .await?,
+        );
+    }
+    let reject = |line, reason: Option<String>| {
+        Some(CustomerReject {
+            line,
+            reason: reason?,
+        })
+    };
+    for (index, number) in (0..).zip(&rows.numbers) {
+        rejects.extend(reject(index, phone::parse(&site.numbering, number).err()));
+    }
+    for (index, case) in (0..).zip(rows.cases) {
+        let error = cases::change(&context, case, None).await.err();
+        rejects.extend(reject(index, error.map(|error| error.0.what.clone())));
+    }
+    if !rows.tasks.is_empty() {
+        let campaign = campaigns::seen(&site, &rows.target)?;
+        let checked = reading(&context, move |stored| {
+            let tasks = rows.tasks.into_iter();
+            tasks
+                .filter_map(|task| {
+                    reject(task.line, check_task(stored, &site, &campaign, task).err())
+                })
+                .collect::<Vec<_>>()
+        });
+        rejects.extend(checked.await?);
+    }
+    Ok(Json(rejects))
+}
+
+fn check_task(
+    rows: &dyn RowsRead,
+    site: &Site,
+    campaign: &CampaignName,
+    line: api::TaskLine,
+) -> Result<(), String> {
+    let task = campaigns::wish_of(rows, site, campaign, line)?;
+    if let Some(agent) = task.agent.filter(|agent| !site.agents.contains_key(agent)) {
+        return Err(format!("no such agent {agent}"));
+    }
+    let customer = task
+        .customer
+        .map(|id| read_customer(rows, &site.tenant, &id).ok_or(format!("no such customer {id}")));
+    let primary = customer
+        .transpose()?
+        .and_then(|customer| customer.profile.numbers.first().copied());
+    let medium = site
+        .campaign(campaign)
+        .and_then(|spec| spec.content.medium());
+    (task.number.or(primary).is_some() || medium == Some(Medium::Email))
+        .then_some(())
+        .ok_or_else(|| "no phone number".to_owned())
+}

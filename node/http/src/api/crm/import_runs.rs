@@ -1,0 +1,211 @@
+//! Runs of imports: listing them, undoing one, and the rows that its undo has spared.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, Query, State};
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::crm::journal::{ImportRun, ImportedChange, JournalEntry};
+use strowger_core::crm::keys;
+use strowger_core::ids::{ImportRunId, TenantId};
+use strowger_core::limits::{DAY_MS, IMPORT_UNDO_MS};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::state::command::{CrmChange, Reply};
+use strowger_core::state::decode_row;
+use strowger_platform::fault::{Fault, code};
+use strowger_service::NodeContext;
+use strowger_service::commit::unexpected;
+use strowger_service::crm::customers::{bad, desk, filled, page_limit, propose, reading};
+use strowger_service::error::Refused;
+use strowger_service::security::principal::about;
+
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// Pagination.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct RunPage {
+    /// The id of the last run, or the cursor of the last spared row, on the previous page.
+    after: Option<String>,
+    /// Page size, at most 1,000.
+    limit: Option<usize>,
+}
+
+impl RunPage {
+    fn cursor<T: std::str::FromStr>(&self) -> Result<Option<T>, Refused> {
+        let parse = |text: String| {
+            text.parse()
+                .map_err(|_| bad(format!("invalid cursor \"{text}\"")))
+        };
+        filled(self.after.clone()).map(parse).transpose()
+    }
+}
+
+/// Lists the imports of the last 30 days that changed something, oldest first.
+#[utoipa::path(get, path = "/v1/import-runs", params(RunPage),
+    responses((status = 200, body = [api::ImportRun]), (status = 400, body = api::ErrorBody)))]
+pub async fn list_runs(
+    State(context): Shared,
+    Query(page): Query<RunPage>,
+) -> Result<Json<Vec<api::ImportRun>>, Refused> {
+    let ((tenant, _), after) = (desk(&context)?, page.cursor()?);
+    let found = reading(&context, move |rows| {
+        runs(rows, &tenant, after)
+            .take(page_limit(page.limit))
+            .map(|run| view(&run))
+            .collect()
+    });
+    Ok(Json(found.await?))
+}
+
+/// Returns a run, with the progress of its undo. The id of an upload selects its latest run.
+#[utoipa::path(get, path = "/v1/import-runs/{id}", params(("id" = String, Path)),
+    responses((status = 200, body = api::ImportRun), (status = 404, body = api::ErrorBody)))]
+pub async fn show_run(
+    State(context): Shared,
+    Path(id): Path<String>,
+) -> Result<Json<api::ImportRun>, Refused> {
+    Ok(Json(view(&find(&context, id).await?)))
+}
+
+/// Starts to undo a run in the background; poll it until its state is `undone`. Repeating the request retries the
+/// spared rows.
+#[utoipa::path(post, path = "/v1/import-runs/{id}/undo", params(("id" = String, Path)),
+    responses((status = 200, body = api::ImportRun), (status = 404, body = api::ErrorBody),
+        (status = 503, body = api::ErrorBody)))]
+pub async fn undo_run(
+    State(context): Shared,
+    Path(id): Path<String>,
+) -> Result<Json<api::ImportRun>, Refused> {
+    let id = find(&context, id).await?.id;
+    about(&id.to_string());
+    let reply = propose(&context, None, CrmChange::UndoImport(id)).await?;
+    let Reply::UndoStarted { index } = reply else {
+        return Err(unexpected(&reply));
+    };
+    context.cluster.wait_applied(index).await;
+    show_run(State(context), Path(id.to_string())).await
+}
+
+/// Lists the rows that the undo of a run has spared so far, in import order.
+#[utoipa::path(get, path = "/v1/import-runs/{id}/spared", params(("id" = String, Path), RunPage),
+    responses((status = 200, body = [api::SparedRow]), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody)))]
+pub async fn spared_rows(
+    State(context): Shared,
+    Path(id): Path<String>,
+    Query(page): Query<RunPage>,
+) -> Result<Json<Vec<api::SparedRow>>, Refused> {
+    let ((tenant, _), run) = (desk(&context)?, find(&context, id).await?);
+    // Of the entries that the undo has passed, only the spared ones are left.
+    let unprocessed = run.undo.map_or(run.entries, |undo| undo.remaining);
+    let after = page.cursor::<u64>()?.max(unprocessed.checked_sub(1));
+    let after = after.map(|seq| keys::journal_entry(&tenant, run.id, seq));
+    let found = reading(&context, move |rows| {
+        let prefix = keys::journal(&tenant, run.id);
+        let entries = rows.scan(
+            Table::CustomerImport,
+            &prefix,
+            after.as_deref(),
+            page_limit(page.limit),
+        );
+        entries
+            .iter()
+            .filter_map(|(key, row)| spared(key, &decode_row(row)?))
+            .collect()
+    });
+    Ok(Json(found.await?))
+}
+
+async fn find(context: &NodeContext, id: String) -> Result<ImportRun, Refused> {
+    let (tenant, _) = desk(context)?;
+    let what = format!("no undo journal for import \"{id}\"");
+    let found = reading(context, move |rows| {
+        let own = id
+            .parse()
+            .ok()
+            .and_then(|id| ImportRun::read(rows, &tenant, id));
+        own.or_else(|| {
+            runs(rows, &tenant, None)
+                .filter(|run| run.import == id)
+                .last()
+        })
+    });
+    found.await?.ok_or_else(|| {
+        let next = format!(
+            "`strowger import list` shows the imports of the last {} days that changed something",
+            IMPORT_UNDO_MS / DAY_MS
+        );
+        Refused(Fault::new(code::NOT_FOUND, what, next))
+    })
+}
+
+/// The runs after this one that have not expired.
+fn runs(
+    rows: &dyn RowsRead,
+    tenant: &TenantId,
+    after: Option<ImportRunId>,
+) -> impl Iterator<Item = ImportRun> {
+    let (prefix, mut after) = (
+        keys::import_runs(tenant),
+        after.map(|id| keys::import_run(tenant, id)),
+    );
+    let pages = std::iter::from_fn(move || {
+        let page = rows.scan(
+            Table::CustomerImport,
+            &prefix,
+            after.as_deref(),
+            limits::PAGE_MAX,
+        );
+        after = Some(page.last()?.0.clone());
+        Some(page)
+    });
+    pages
+        .flatten()
+        .filter_map(|(_, row)| decode_row::<ImportRun>(&row))
+        .filter(|run| !run.is_expired)
+}
+
+fn view(run: &ImportRun) -> api::ImportRun {
+    let state = match run.undo {
+        None => "imported",
+        Some(_) if run.is_undoing() => "undoing",
+        Some(_) => "undone",
+    };
+    let undo = run.undo.unwrap_or_default();
+    api::ImportRun {
+        id: run.id.to_string(),
+        import: run.import.clone(),
+        by: run.by.clone(),
+        state: state.to_owned(),
+        began_at: run.began_at.rfc3339(),
+        expires_at: run.began_at.plus(IMPORT_UNDO_MS).rfc3339(),
+        created: run.changed.created,
+        updated: run.changed.updated,
+        dnc_added: run.changed.dnc,
+        removed: undo.reverted.created,
+        restored: undo.reverted.updated,
+        dnc_removed: undo.reverted.dnc,
+        spared: undo.spared,
+        remaining: undo.remaining,
+    }
+}
+
+fn spared(key: &[u8], entry: &JournalEntry) -> Option<api::SparedRow> {
+    let (kind, id, number) = match &entry.change {
+        ImportedChange::Customer(id, _) => ("customer", Some(id.to_string()), None),
+        ImportedChange::Record(kind, id, ..) => (kind.as_str(), Some(id.to_string()), None),
+        ImportedChange::Contact(contact) => ("contact", Some(contact.id.to_string()), None),
+        ImportedChange::Dnc(number, _) => ("dnc", None, Some(number.to_string())),
+    };
+    Some(api::SparedRow {
+        cursor: u64::from_be_bytes(*key.last_chunk()?),
+        kind: kind.to_owned(),
+        id,
+        customer: entry.change.customer().map(ToString::to_string),
+        number,
+        reason: entry.spared?.as_str().to_owned(),
+    })
+}

@@ -1,0 +1,91 @@
+//! Customers by a name as people type it: with its words in any order, and with umlauts in any spelling.
+//!
+//! The index has names as they are written, from each of their words on. So it is asked for each spelling of one word, and
+//! the other words are compared with the names found.
+
+use strowger_core::crm::Customer;
+use strowger_core::ids::TenantId;
+use strowger_core::ports::RowsRead;
+use strowger_service::crm::name_search::{by_name, composed};
+
+use crate::limits;
+
+/// Letters, and their spellings on keyboards that lack them.
+const SPELLINGS: [(&str, &[&str]); 4] = [
+    ("ä", &["ae", "a"]),
+    ("ö", &["oe", "o"]),
+    ("ü", &["ue", "u"]),
+    ("ß", &["ss"]),
+];
+/// Spellings of a word that are looked for; further ones are left out.
+const SPELLINGS_MAX: usize = 16;
+
+/// Customers whose names fit a text, those first in which it stands as typed. Some may be there twice.
+pub(crate) fn by_words(
+    rows: &dyn RowsRead,
+    tenant: &TenantId,
+    text: &str,
+    limit: usize,
+) -> Vec<Customer> {
+    let text = &composed(text);
+    let mut found = by_name(rows, tenant, text, None, limit);
+    let typed: Vec<&str> = words(text).collect();
+    let longest = typed.iter().max_by_key(|word| word.len());
+    let Some(longest) = longest.filter(|_| found.len() < limit) else {
+        return found;
+    };
+    let mut most = limit;
+    if typed.len() > 1 {
+        // This finds "Meyer, Anna" among any number of Meyers.
+        let turned: Vec<&str> = typed.iter().rev().copied().collect();
+        found.extend(by_name(rows, tenant, &turned.join(" "), None, limit));
+        most = limits::PAGE_MAX;
+    }
+    for spelling in spellings(longest) {
+        let named = by_name(rows, tenant, &spelling, None, most).into_iter();
+        found.extend(named.filter(|one| fits(&one.profile.name, text)));
+    }
+    found
+}
+
+fn words(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|letter: char| !letter.is_alphanumeric());
+    words.filter(|word| !word.is_empty())
+}
+
+/// A word, and the same with one umlaut written otherwise.
+fn spellings(word: &str) -> Vec<String> {
+    let word = word.to_lowercase();
+    let mut all = vec![word.clone()];
+    for (letter, others) in SPELLINGS {
+        let pairs = others
+            .iter()
+            .flat_map(|other| [(letter, *other), (*other, letter)]);
+        for (from, to) in pairs {
+            for (at, _) in word.match_indices(from) {
+                let (before, rest) = word.split_at(at);
+                all.push(format!("{before}{}", rest.replacen(from, to, 1)));
+            }
+        }
+    }
+    all.truncate(SPELLINGS_MAX);
+    all
+}
+
+/// A text in small letters, with each umlaut in its shortest spelling.
+fn plain(text: &str) -> String {
+    let mut text = composed(text).to_lowercase();
+    for (letter, others) in SPELLINGS {
+        let shortest = others.last().copied().unwrap_or(letter);
+        for from in std::iter::once(&letter).chain(others) {
+            text = text.replace(from, shortest);
+        }
+    }
+    text
+}
+
+/// True if each word of a text begins a word of the name.
+fn fits(name: &str, text: &str) -> bool {
+    let (name, text) = (plain(name), plain(text));
+    words(&text).all(|word| words(&name).any(|own| own.starts_with(word)))
+}

@@ -1,0 +1,551 @@
+//! Records that belong to customers or to nobody, their kinds, and the history of records and customers.
+//!
+//! The values of fields are normalised here, before they are proposed. Somebody who sees only some customers sees the
+//! records of these, and those that are nobody's.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, Query, State};
+use jiff::tz::TimeZone;
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::crm::facts::CONTACT;
+use strowger_core::crm::from_file::FileColumns;
+use strowger_core::crm::history::{as_of, versions};
+use strowger_core::crm::merge::{present_id, read_merged};
+use strowger_core::crm::record::{read_record, records_of, records_of_kind};
+use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::crm::{Content, HistoryOf, KindSpec, Record};
+use strowger_core::ids::{CustomerId, KindName, RecordId, TenantId};
+use strowger_core::ports::RowsRead;
+use strowger_core::site::Site;
+use strowger_core::state::command::{CrmChange, Reply};
+use strowger_dialplan::numbering;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::masking::Mask;
+use strowger_service::commit::{stored, unexpected};
+use strowger_service::crm::customers::{
+    bad, client_named, desk, filled, page_limit, propose, reading,
+};
+use strowger_service::crm::fields;
+use strowger_service::error::{Body, Refused};
+use strowger_service::security::principal::Bearer;
+use strowger_service::{NodeContext, view};
+
+use super::batch_import::{self, Portion, Row, Upload};
+use super::{contact_import, merge};
+use crate::api::call::cdrs::moment;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// Record filters.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Wanted {
+    /// Only this customer's records, newest first.
+    customer: Option<String>,
+    /// Cursor: id of the last record on the previous page.
+    after: Option<String>,
+    /// Page size, at most 1,000.
+    limit: Option<usize>,
+}
+
+/// Point-in-time query parameters.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Past {
+    /// Only the version current at this time: RFC 3339, or a date or time in the tenant's time zone.
+    at: Option<String>,
+}
+
+/// Lists record types and their fields, starting with the customer fields.
+#[utoipa::path(get, path = "/v1/kinds", responses((status = 200, body = [api::Kind])))]
+pub async fn kinds(State(context): Shared) -> Result<Json<Vec<api::Kind>>, Refused> {
+    let (_, site) = desk(&context)?;
+    let kinds = site.kinds();
+    let kinds = kinds.iter().map(|(name, kind)| {
+        strowger_site::record_kind::kind(name.as_str(), &kind.title, &kind.fields)
+    });
+    let all = std::iter::once(strowger_site::record_kind::customer_kind(&site)).chain(kinds);
+    Ok(Json(all.collect()))
+}
+
+/// The tenant, the site and a kind of record.
+fn known(context: &NodeContext, kind: &str) -> Result<(TenantId, Arc<Site>, KindName), Refused> {
+    let (tenant, site) = desk(context)?;
+    let name = KindName::from(kind);
+    if site.kind(&name).is_none() {
+        let kinds = site.kinds();
+        let known = kinds.keys().map(|name| name.as_str());
+        return Err(Refused::unknown("record type", kind, known));
+    }
+    Ok((tenant, site, name))
+}
+
+/// Refuses a bearer who does not see the customer of a record.
+fn permit(context: &NodeContext, customer: Option<&CustomerId>) -> Result<(), Refused> {
+    let things = customer.map(|customer| ("customers", customer.as_str()));
+    context.permit_things(&Bearer::present()?, things.into_iter())
+}
+
+fn missing(kind: &KindName, id: impl std::fmt::Display) -> Refused {
+    Refused::not_found(format!("{kind} {id}"))
+}
+
+/// Lists records of one type, by id or by customer.
+///
+/// The type `contact` lists all customers' contacts, with the fields used for import.
+#[utoipa::path(get, path = "/v1/records/{kind}", params(("kind" = String, Path), Wanted),
+    responses((status = 200, body = [api::Record]), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody)))]
+pub async fn list(
+    State(context): Shared,
+    Path(kind): Path<String>,
+    Query(wanted): Query<Wanted>,
+) -> Result<Json<Vec<api::Record>>, Refused> {
+    if kind == CONTACT && wanted.customer.is_none() {
+        let limit = page_limit(wanted.limit);
+        return contact_import::list(&context, filled(wanted.after), limit).await;
+    }
+    let (tenant, _, kind) = known(&context, &kind)?;
+    let bearer = Bearer::present()?;
+    let customer = filled(wanted.customer).map(CustomerId::from);
+    if customer.is_none() && !bearer.scope.is_everything() {
+        let what = "this token can only list records per customer";
+        return Err(Refused::bad_request(what, "add customer=ID"));
+    }
+    permit(&context, customer.as_ref())?;
+    let limit = page_limit(wanted.limit);
+    let after = filled(wanted.after).map(RecordId::from);
+    let found = reading(&context, move |rows| match customer {
+        Some(customer) => {
+            let customer = present_id(rows, &tenant, customer);
+            let last = after.and_then(|id| read_record(rows, &tenant, &kind, &id));
+            records_of(rows, &tenant, &customer, &kind, last.as_ref(), limit)
+        }
+        None => records_of_kind(rows, &tenant, &kind, after.as_ref(), limit),
+    });
+    let found = found.await?;
+    let shown = found
+        .iter()
+        .map(|one| bearer.mask.record(view::crm::record(one)));
+    Ok(Json(shown.collect()))
+}
+
+async fn read(
+    context: &NodeContext,
+    tenant: &TenantId,
+    kind: &KindName,
+    id: &RecordId,
+) -> Result<Option<Record>, Refused> {
+    let (tenant, kind, id) = (tenant.clone(), kind.clone(), id.clone());
+    reading(context, move |rows| read_record(rows, &tenant, &kind, &id)).await
+}
+
+/// Returns a record.
+#[utoipa::path(get, path = "/v1/records/{kind}/{id}",
+    params(("kind" = String, Path), ("id" = String, Path)),
+    responses((status = 200, body = api::Record), (status = 404, body = api::ErrorBody)))]
+pub async fn show(
+    State(context): Shared,
+    Path((kind, id)): Path<(String, String)>,
+) -> Result<Json<api::Record>, Refused> {
+    let (tenant, _, kind) = known(&context, &kind)?;
+    let found = read(&context, &tenant, &kind, &RecordId::from(id.as_str())).await?;
+    let found = found.ok_or_else(|| missing(&kind, &id))?;
+    permit(&context, found.content.customer.as_ref())?;
+    let mask = Bearer::present()?.mask;
+    Ok(Json(mask.record(view::crm::record(&found))))
+}
+
+/// A record as received, before it is normalised.
+struct Written {
+    id: RecordId,
+    customer: Option<String>,
+    client: Option<String>,
+    fields: BTreeMap<String, String>,
+}
+
+/// The content in the form in which it is kept. `before` is the one that it replaces.
+fn content(
+    rows: &dyn RowsRead,
+    site: &Site,
+    kind: &KindName,
+    written: Written,
+    before: Option<&Content>,
+) -> Result<Content, String> {
+    let spec = site
+        .kind(kind)
+        .ok_or("the record type is no longer configured")?;
+    let none = BTreeMap::new();
+    let old = before.map_or(&none, |before| &before.fields);
+    for (name, text) in &written.fields {
+        if spec.field(name).is_none() && old.get(name) != Some(text) {
+            return Err(unknown_field(kind, spec, name));
+        }
+    }
+    let customer = filled(written.customer);
+    let customer = customer.map(|customer| owner(rows, site, &customer));
+    let client = before.and_then(|before| before.client.as_ref());
+    let content = Content {
+        kind: kind.clone(),
+        id: written.id,
+        customer: customer.transpose()?,
+        client: client_named(site, written.client, client)?,
+        fields: fields::kept(site, &spec.fields, old, written.fields)?,
+    };
+    content.check()?;
+    Ok(content)
+}
+
+fn unknown_field(kind: &KindName, spec: &KindSpec, name: &str) -> String {
+    let known: Vec<&str> = spec
+        .fields
+        .iter()
+        .map(|field| field.name.as_str())
+        .collect();
+    let name: String = name.chars().take(40).collect();
+    format!(
+        "record type {kind} has no field {name}; available: {}",
+        known.join(", ")
+    )
+}
+
+/// The customer with this id, or the only one with this telephone number. Somebody who was merged is the other one now.
+pub(crate) fn owner(rows: &dyn RowsRead, site: &Site, text: &str) -> Result<CustomerId, String> {
+    let id = CustomerId::from(text);
+    if read_customer(rows, &site.tenant, &id).is_some() {
+        return Ok(id);
+    }
+    if let Some(merged) = read_merged(rows, &site.tenant, &id) {
+        return Ok(merged.into);
+    }
+    let number = numbering::e164(&site.numbering, text);
+    let found = number.map(|number| customers_with(rows, &site.tenant, number));
+    let told: String = text.chars().take(40).collect();
+    match found.unwrap_or_default().as_slice() {
+        [only] => Ok(only.profile.id.clone()),
+        [] => Err(format!("unknown customer {told}")),
+        _ => Err(format!(
+            "several customers have the number {told}: specify a customer id"
+        )),
+    }
+}
+
+/// Writes a record and returns it as stored.
+async fn write(
+    context: &NodeContext,
+    command: Option<String>,
+    content: Content,
+    expected: Option<u64>,
+) -> Result<Json<api::Record>, Refused> {
+    let (tenant, _) = desk(context)?;
+    let named = content.kind.clone();
+    let reply = propose(context, command, CrmChange::PutRecord { content, expected }).await?;
+    let Reply::Record { id, version } = reply else {
+        return Err(unexpected(&reply));
+    };
+    let (kind, own) = (named.clone(), id.clone());
+    let found = stored(context, move |rows| {
+        let found = read_record(rows, &tenant, &kind, &own);
+        found.filter(|found| found.version >= version)
+    });
+    let found = found.await?.ok_or_else(|| missing(&named, &id))?;
+    let mask = Bearer::present()?.mask;
+    Ok(Json(mask.record(view::crm::record(&found))))
+}
+
+/// Normalises a record on a thread that may block, and writes it. `before` is the one that it replaces.
+async fn store(
+    context: &NodeContext,
+    (site, kind): (Arc<Site>, KindName),
+    (command, expected): (Option<String>, Option<u64>),
+    written: Written,
+    before: Option<Content>,
+) -> Result<Json<api::Record>, Refused> {
+    let made = reading(context, move |rows| {
+        content(rows, &site, &kind, written, before.as_ref())
+    });
+    let content = made.await?.map_err(bad)?;
+    write(context, command, content, expected).await
+}
+
+/// Values as they were meant by somebody who does not see all of those before.
+fn restored(mask: &Mask, old: &Content, fields: &mut BTreeMap<String, String>) {
+    for (name, text) in fields {
+        let before = old.fields.get(name).map_or("", String::as_str);
+        *text = mask.restored(text, before);
+    }
+}
+
+/// Creates a record with a generated id.
+#[utoipa::path(post, path = "/v1/records/{kind}", params(("kind" = String, Path)),
+    request_body = api::RecordWish,
+    responses((status = 200, body = api::Record), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody)))]
+pub async fn create(
+    State(context): Shared,
+    Path(kind): Path<String>,
+    Body(wish): Body<api::RecordWish>,
+) -> Result<Json<api::Record>, Refused> {
+    let (_, site, kind) = known(&context, &kind)?;
+    let written = Written {
+        id: RecordId::from(""),
+        customer: wish.customer,
+        client: wish.client,
+        fields: wish.fields,
+    };
+    let given = (wish.command, Some(0));
+    store(&context, (site, kind), given, written, None).await
+}
+
+/// Creates or replaces a record.
+#[utoipa::path(put, path = "/v1/records/{kind}/{id}",
+    params(("kind" = String, Path), ("id" = String, Path)), request_body = api::RecordWish,
+    responses((status = 200, body = api::Record), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
+pub async fn put(
+    State(context): Shared,
+    Path((kind, id)): Path<(String, String)>,
+    Body(wish): Body<api::RecordWish>,
+) -> Result<Json<api::Record>, Refused> {
+    let (tenant, site, kind) = known(&context, &kind)?;
+    let id = RecordId::from(id);
+    let old = read(&context, &tenant, &kind, &id).await?;
+    let old = old.map(|old| old.content);
+    let mut written = Written {
+        id,
+        customer: wish.customer,
+        client: wish.client,
+        fields: wish.fields,
+    };
+    if let Some(old) = &old {
+        restored(&Bearer::present()?.mask, old, &mut written.fields);
+    }
+    let given = (wish.command, wish.version);
+    store(&context, (site, kind), given, written, old).await
+}
+
+/// Partially updates a record.
+#[utoipa::path(patch, path = "/v1/records/{kind}/{id}",
+    params(("kind" = String, Path), ("id" = String, Path)), request_body = api::RecordPatch,
+    responses((status = 200, body = api::Record), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
+pub async fn patch(
+    State(context): Shared,
+    Path((kind, id)): Path<(String, String)>,
+    Body(wish): Body<api::RecordPatch>,
+) -> Result<Json<api::Record>, Refused> {
+    let (tenant, site, kind) = known(&context, &kind)?;
+    let id = RecordId::from(id);
+    let found = read(&context, &tenant, &kind, &id).await?;
+    let found = found.ok_or_else(|| missing(&kind, &id))?;
+    let old = found.content;
+    let mut fields = old.fields.clone();
+    for (name, text) in wish.fields {
+        match text {
+            Some(text) => drop(fields.insert(name, text)),
+            None => drop(fields.remove(&name)),
+        }
+    }
+    restored(&Bearer::present()?.mask, &old, &mut fields);
+    let customer = || old.customer.as_ref().map(ToString::to_string);
+    let client = || old.client.as_ref().map(ToString::to_string);
+    let written = Written {
+        id,
+        customer: wish.customer.or_else(customer),
+        client: wish.client.or_else(client),
+        fields,
+    };
+    // Without a version, a change made since this read would be overwritten unnoticed.
+    let given = (wish.command, Some(wish.version.unwrap_or(found.version)));
+    store(&context, (site, kind), given, written, Some(old)).await
+}
+
+/// Deletes a record and its history.
+#[utoipa::path(delete, path = "/v1/records/{kind}/{id}",
+    params(("kind" = String, Path), ("id" = String, Path)),
+    responses((status = 200), (status = 404, body = api::ErrorBody)))]
+pub async fn remove(
+    State(context): Shared,
+    Path((kind, id)): Path<(String, String)>,
+) -> Result<Json<serde_json::Value>, Refused> {
+    // Records of a kind that has left the site can be removed all the same.
+    let change = CrmChange::DeleteRecord {
+        kind: KindName::from(kind.as_str()),
+        id: RecordId::from(id.as_str()),
+    };
+    propose(&context, None, change).await?;
+    Ok(Json(serde_json::json!({ "kind": kind, "id": id })))
+}
+
+/// Imports a batch of records.
+///
+/// The type `contact` imports contact history, with the fields `date`, `direction`, `channel`, `disposition`,
+/// `seconds`, `agent`, `outcome` and `note`.
+#[utoipa::path(post, path = "/v1/records/{kind}/import", params(("kind" = String, Path)),
+    request_body = api::RecordUpload,
+    responses((status = 200, body = api::CustomerImport), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody),
+        (status = 503, body = api::ErrorBody)))]
+pub async fn import(
+    State(context): Shared,
+    Path(kind): Path<String>,
+    Body(upload): Body<api::RecordUpload>,
+) -> Result<Json<api::CustomerImport>, Refused> {
+    batch_import::take(&context, prepare(&context, &kind, upload)?).await
+}
+
+/// Prepares a batch of records.
+pub(crate) fn prepare(
+    context: &NodeContext,
+    kind: &str,
+    upload: api::RecordUpload,
+) -> Result<Upload, Refused> {
+    if kind == CONTACT {
+        return contact_import::prepare(context, upload);
+    }
+    let (tenant, site, kind) = known(context, kind)?;
+    let (rows, mask) = (upload.rows, Bearer::present()?.mask);
+    let columns: BTreeSet<String> = upload.columns.into_iter().collect();
+    let overwrites = upload.overwrite;
+    let portion = Portion {
+        import: upload.import,
+        offset: upload.offset,
+        restart: upload.restart,
+        last: upload.last,
+        rows: rows.len(),
+        rejects: upload.rejects,
+        columns: columns.clone(),
+        overwrites,
+    };
+    let read = move |stored: &dyn RowsRead| -> batch_import::Rows {
+        let file = FileColumns {
+            names: &columns,
+            overwrites,
+        };
+        // A later row with the same id counts, also if it says what is stored now.
+        let mut changed: BTreeSet<RecordId> = BTreeSet::new();
+        let rows = rows.into_iter().map(|row| {
+            let line = row.line;
+            let content = line_content(stored, &site, &kind, &mask, row);
+            let read = content.map(|content| {
+                let is_same = says_nothing(stored, &site.tenant, file, &content);
+                if is_same && !changed.contains(&content.id) {
+                    return Row::Same(Some(content));
+                }
+                changed.insert(content.id.clone());
+                Row::Record(content)
+            });
+            (line, read)
+        });
+        rows.collect()
+    };
+    Ok(Upload {
+        tenant,
+        portion,
+        read: Box::new(read),
+    })
+}
+
+/// True if a row of a file says nothing new about a record.
+fn says_nothing(
+    rows: &dyn RowsRead,
+    tenant: &TenantId,
+    file: FileColumns<'_>,
+    content: &Content,
+) -> bool {
+    let known = || read_record(rows, tenant, &content.kind, &content.id);
+    let known = (!file.names.is_empty()).then(known).flatten();
+    known.is_some_and(|known| {
+        let (whole, hashes) = file.record(Some(&known), content.clone());
+        whole == known.content && hashes == known.copied
+    })
+}
+
+/// The record in a row of a table. Texts that its sender does not see stay as they are.
+fn line_content(
+    rows: &dyn RowsRead,
+    site: &Site,
+    kind: &KindName,
+    mask: &Mask,
+    row: api::RecordLine,
+) -> Result<Content, String> {
+    let id = row.id.trim();
+    if id.is_empty() {
+        return Err("missing id".to_owned());
+    }
+    let mut written = Written {
+        id: RecordId::from(id),
+        customer: row.customer,
+        client: row.client,
+        fields: row.fields,
+    };
+    if !mask.is_open()
+        && let Some(old) = read_record(rows, &site.tenant, kind, &written.id)
+    {
+        restored(mask, &old.content, &mut written.fields);
+    }
+    content(rows, site, kind, written, None)
+}
+
+/// Returns a customer's retained history, newest first. Versions of merged customers follow, unless `at` is set.
+#[utoipa::path(get, path = "/v1/customers/{id}/history", params(("id" = String, Path), Past),
+    responses((status = 200, body = [api::PastVersion]), (status = 404, body = api::ErrorBody)))]
+pub async fn customer_history(
+    State(context): Shared,
+    Path(id): Path<String>,
+    Query(past): Query<Past>,
+) -> Result<Json<Vec<api::PastVersion>>, Refused> {
+    let (tenant, _) = desk(&context)?;
+    let named = CustomerId::from(id.as_str());
+    let own = reading(&context, move |rows| present_id(rows, &tenant, named)).await?;
+    let (of, is_one) = (HistoryOf::Customer(own.clone()), past.at.is_some());
+    let Json(shown) = history(&context, of, format!("customer {id}"), past).await?;
+    merge::with_former(&context, own, (shown, is_one)).await
+}
+
+/// Returns a record's retained history, newest first.
+#[utoipa::path(get, path = "/v1/records/{kind}/{id}/history",
+    params(("kind" = String, Path), ("id" = String, Path), Past),
+    responses((status = 200, body = [api::PastVersion]), (status = 404, body = api::ErrorBody)))]
+pub async fn record_history(
+    State(context): Shared,
+    Path((kind, id)): Path<(String, String)>,
+    Query(past): Query<Past>,
+) -> Result<Json<Vec<api::PastVersion>>, Refused> {
+    let (_, _, kind) = known(&context, &kind)?;
+    let what = format!("{kind} {id}");
+    let of = HistoryOf::Record(kind, RecordId::from(id));
+    history(&context, of, what, past).await
+}
+
+pub(crate) async fn history(
+    context: &NodeContext,
+    of: HistoryOf,
+    what: String,
+    past: Past,
+) -> Result<Json<Vec<api::PastVersion>>, Refused> {
+    let (tenant, site) = desk(context)?;
+    let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
+    let at = moment(past.at.as_deref(), &zone)?;
+    let all = reading(context, move |rows| versions(rows, &tenant, &of)).await?;
+    let Some(oldest) = all.last() else {
+        return Err(Refused::not_found(what));
+    };
+    let mut shown = view::crm::history(&all);
+    if let Some(at) = at {
+        let Some(held) = as_of(&all, at) else {
+            let why = match oldest.number {
+                1 => format!("{what} did not exist at that time"),
+                _ => format!("the history of {what} is not retained that far back"),
+            };
+            let next = format!("the oldest version dates from {}", oldest.from);
+            return Err(Refused(Fault::new(code::NOT_FOUND, why, next)));
+        };
+        shown.retain(|one| one.version == held.number);
+    }
+    let mask = Bearer::present()?.mask;
+    let shown = shown.into_iter().map(|one| mask.version(one));
+    Ok(Json(shown.collect()))
+}

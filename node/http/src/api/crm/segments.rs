@@ -1,0 +1,375 @@
+//! Segments of customers and what customers are worth: the numbers, and formulas that are tried before they are
+//! saved.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::extract::{Query, State};
+use axum::{Extension, Json};
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::crm::facts::{CASE, CONTACT, TASK};
+use strowger_core::crm::formula::{Clock, Formula, Names, Type};
+use strowger_core::crm::segmentation::{
+    Rules, SEGMENTS, SortingRound, counts_of, counts_of_all, read_sorting,
+};
+use strowger_core::crm::{Customer, keys, last_import};
+use strowger_core::ids::{ClientName, CustomerId};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::{SegmentSpec, Site};
+use strowger_core::state::decode_row;
+use strowger_core::time::TimeMs;
+use strowger_platform::masking::{HIDDEN, Impersonal, Mask};
+use strowger_service::crm::customers::{bad, client_named, desk, filled, reading};
+use strowger_service::error::Refused;
+use strowger_service::security::principal::Bearer;
+use strowger_service::{NodeContext, view};
+use tokio::sync::Semaphore;
+
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// The parts of a case that are shown to everybody who sees the case.
+const SHOWN_OF_CASES: &[&str] = &[
+    "id",
+    "kind",
+    "state",
+    "open",
+    "owner",
+    "step",
+    "due",
+    "call_back",
+    "reopened",
+    "customer",
+    "client",
+];
+
+/// The same for tasks of campaigns: all but the number.
+const SHOWN_OF_TASKS: &[&str] = &[
+    "id", "campaign", "state", "open", "reached", "calls", "agent", "outcome",
+];
+
+/// Formulas that are tried now.
+static TRIES: Semaphore = Semaphore::const_new(limits::TRIES_MAX);
+
+/// Lists the configured segments and computed values with their customer counts.
+#[utoipa::path(get, path = "/v1/segments", responses((status = 200, body = api::CustomerSegments)))]
+pub async fn list(
+    State(context): Shared,
+) -> Result<(Extension<Impersonal>, Json<api::CustomerSegments>), Refused> {
+    let (tenant, site) = desk(&context)?;
+    let now = context.now();
+    let listing = reading(&context, move |rows| {
+        let counts = counts_of_all(rows, &tenant);
+        let sorting = read_sorting(rows, &tenant);
+        let mut listed = view::crm::customer_segments(&site, &counts, sorting.as_ref());
+        let wanted = SortingRound::of(&site, now, last_import(rows, &tenant));
+        let is_begun = sorting.is_some_and(|row| {
+            let is_under_way = row.ended_at.is_none() && row.round.rules == wanted.rules;
+            is_under_way || row.round.covers(&wanted)
+        });
+        if !is_begun && listed.customers > 0 {
+            // The numbers are those of other rules, or of another day.
+            listed.sorting = Some(api::Sorting {
+                state: "waiting".to_owned(),
+                ..api::Sorting::default()
+            });
+        }
+        listed
+    });
+    Ok((Extension(Impersonal), Json(listing.await?)))
+}
+
+/// Customer count filters.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Counted {
+    /// Filter by client.
+    client: Option<String>,
+}
+
+/// Returns the sales funnel counts.
+#[utoipa::path(get, path = "/v1/steps", params(Counted),
+    responses((status = 200, body = api::CustomerSteps), (status = 400, body = api::ErrorBody)))]
+pub async fn steps(
+    State(context): Shared,
+    Query(wanted): Query<Counted>,
+) -> Result<(Extension<Impersonal>, Json<api::CustomerSteps>), Refused> {
+    let (tenant, site) = desk(&context)?;
+    let client = client_named(&site, wanted.client, None).map_err(bad)?;
+    let counting = reading(&context, move |rows| {
+        let counts = match &client {
+            Some(client) => counts_of(rows, &tenant, client),
+            None => counts_of_all(rows, &tenant),
+        };
+        view::crm::customer_steps(&site, client.as_ref(), &counts)
+    });
+    Ok((Extension(Impersonal), Json(counting.await?)))
+}
+
+/// Segment preview parameters.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Tried {
+    /// A formula, as in a segment's `when`.
+    when: Option<String>,
+    /// A configured segment, instead of a formula.
+    name: Option<String>,
+    /// Filter by client.
+    client: Option<String>,
+    /// Cursor from the previous response.
+    after: Option<String>,
+    /// Number of matching customers to return with reasons. Default 20, maximum 100.
+    show: Option<usize>,
+}
+
+/// The test that customers have to pass.
+enum Test {
+    Formula(Formula),
+    Segment(SegmentSpec),
+}
+
+impl Test {
+    fn of(site: &Site, wanted: &Tried) -> Result<Self, Refused> {
+        let next = "see docs/reference/formulas.md, or `strowger segment list` for value names";
+        match (&wanted.when, &wanted.name) {
+            (Some(text), None) => {
+                let formula = Formula::parse(text);
+                let formula =
+                    formula.map_err(|fault| Refused::bad_request(fault.to_string(), next))?;
+                let faults = formula.check_condition(site);
+                match faults.first() {
+                    Some(fault) => Err(Refused::bad_request(fault.to_string(), next)),
+                    None => Ok(Self::Formula(formula)),
+                }
+            }
+            (None, Some(name)) => {
+                let spec = site.segment(name);
+                let known = site.standing.segments.iter().map(|one| one.name.as_str());
+                let spec = spec.ok_or_else(|| Refused::unknown("segment", name, known))?;
+                Ok(Self::Segment(spec.clone()))
+            }
+            (Some(_), Some(_)) | (None, None) => {
+                let what = "either a formula or a segment name is required, but not both";
+                Err(Refused::bad_request(
+                    what,
+                    "add when=FORMULA or name=SEGMENT",
+                ))
+            }
+        }
+    }
+}
+
+/// Something in a formula that is hidden from somebody, who could find it out by trying one formula after the other:
+/// a text of customers, and where names are hidden any value of them.
+fn hidden_in(formula: &Formula, site: &Site, mask: &Mask) -> Option<String> {
+    if mask.is_open() {
+        return None;
+    }
+    let uses = formula.uses();
+    let own = uses.fields.into_iter().map(|name| (None, name));
+    let of_records = uses.records.into_iter();
+    let mut all = own.chain(of_records.map(|(kind, name)| (Some(kind), name)));
+    let hidden = all.find(|(kind, name)| {
+        let told: &[&str] = match *kind {
+            None => &["id", "owner", "client", "tier", "last_contact", SEGMENTS],
+            Some(CONTACT) => &["queue", "agent", "outcome", "disposition"],
+            Some(CASE) => SHOWN_OF_CASES,
+            Some(TASK) => SHOWN_OF_TASKS,
+            Some(_) => &["id", "customer", "client"],
+        };
+        let fields = Names::fields(site, *kind).unwrap_or_default();
+        let is_hidden = match fields.get(*name) {
+            Some(Type::Text | Type::Texts) => true,
+            Some(_) => mask.hides_names() && *kind != Some(CONTACT),
+            // Records are counted.
+            None => false,
+        };
+        is_hidden && !told.contains(name)
+    });
+    hidden.map(|(_, name)| name.to_owned())
+}
+
+/// Previews a formula by scanning for matching customers for a few seconds. Saves nothing.
+#[utoipa::path(get, path = "/v1/segments/try", params(Tried),
+    responses((status = 200, body = api::SegmentTry), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody)))]
+pub async fn try_out(
+    State(context): Shared,
+    Query(wanted): Query<Tried>,
+) -> Result<Json<api::SegmentTry>, Refused> {
+    let (_, site) = desk(&context)?;
+    let (bearer, test) = (Bearer::present()?, Test::of(&site, &wanted)?);
+    if let Test::Formula(formula) = &test
+        && let Some(hidden) = hidden_in(formula, &site, &bearer.mask)
+    {
+        let why = format!("has no access to the customer field {hidden} and cannot search by it");
+        return Err(context.forbid(&bearer, &why));
+    }
+    let client = client_named(&site, wanted.client.clone(), None);
+    let search = Search {
+        test,
+        client: client.map_err(bad)?,
+        after: filled(wanted.after).map(CustomerId::from),
+        show: wanted
+            .show
+            .unwrap_or(limits::PICKED)
+            .min(limits::PICKED_MAX),
+        mask: bearer.mask,
+        now: context.now(),
+        site,
+    };
+    // Nobody closes the semaphore.
+    let _turn = TRIES.acquire().await;
+    reading(&context, move |rows| search.go(rows))
+        .await
+        .map(Json)
+}
+
+/// A search for customers whom a formula picks.
+struct Search {
+    test: Test,
+    client: Option<ClientName>,
+    /// The last customer who was looked at before.
+    after: Option<CustomerId>,
+    /// So many are shown.
+    show: usize,
+    mask: Mask,
+    now: TimeMs,
+    site: Arc<Site>,
+}
+
+impl Search {
+    fn go(self, rows: &dyn RowsRead) -> api::SegmentTry {
+        let (site, tenant) = (&*self.site, &self.site.tenant);
+        let sorting = read_sorting(rows, tenant);
+        let thresholds = sorting.map(|row| row.thresholds).unwrap_or_default();
+        let rules = Rules::of(site, &thresholds);
+        let rules = match &self.test {
+            Test::Formula(formula) => rules.with(formula),
+            Test::Segment(_) => rules,
+        };
+        let prefix = keys::customers(tenant);
+        let mut after = self.after.as_ref().map(|id| keys::customer(tenant, id));
+        let mut answer = api::SegmentTry::default();
+        let until = Instant::now() + limits::TRY_TIME;
+        loop {
+            let most = limits::SORT_PAGE;
+            let page = rows.scan(Table::Customer, &prefix, after.as_deref(), most);
+            let customers = page.iter().filter_map(|(_, row)| decode_row(row));
+            for customer in customers.filter(|one| self.is_meant(one)) {
+                self.look(rows, &rules, customer, &mut answer);
+            }
+            if page.len() < most {
+                return answer;
+            }
+            after = page.last().map(|(key, _)| key.clone());
+            if Instant::now() >= until {
+                let last = after.as_deref();
+                let last = last.and_then(|key| keys::id_after(key, prefix.len()));
+                answer.cursor = last.map(|id| id.to_string());
+                return answer;
+            }
+        }
+    }
+
+    fn is_meant(&self, customer: &Customer) -> bool {
+        let client = self.client.as_ref();
+        client.is_none_or(|client| customer.profile.client.as_ref() == Some(client))
+    }
+
+    fn look(
+        &self,
+        rows: &dyn RowsRead,
+        rules: &Rules<'_>,
+        customer: Customer,
+        answer: &mut api::SegmentTry,
+    ) {
+        answer.looked += 1;
+        let clock = self.site.clock(self.now);
+        let facts = rules.facts(rows, customer, self.now);
+        let is_picked = match &self.test {
+            Test::Formula(formula) => formula.holds(&facts, &clock),
+            Test::Segment(spec) => facts.customer.standing.segments.contains(&spec.name),
+        };
+        if !is_picked {
+            return;
+        }
+        answer.found += 1;
+        if answer.customers.len() >= self.show {
+            return;
+        }
+        let why = |formula: &Formula, clock: &Clock<'_>| -> Vec<String> {
+            let reasons = formula.explain(&facts, clock);
+            reasons.iter().map(ToString::to_string).collect()
+        };
+        let mut reasons = match &self.test {
+            Test::Formula(formula) => why(formula, &clock),
+            Test::Segment(spec) => {
+                let when = spec.when.as_ref();
+                when.map_or_else(Vec::new, |when| why(when, &clock))
+            }
+        };
+        if let Test::Segment(spec) = &self.test
+            && spec.top_percent.is_some()
+            && let Some(own) = facts.customer.standing.values.get(&spec.by)
+        {
+            reasons.push(format!("{} {}: within top_percent", spec.by, own.shown()));
+        }
+        let profile = &facts.customer.profile;
+        let mut picked = api::Picked {
+            id: profile.id.to_string(),
+            name: profile.name.clone(),
+            why: reasons,
+        };
+        if self.mask.hides_names() {
+            // The reasons have values of the customer in them.
+            HIDDEN.clone_into(&mut picked.name);
+            picked.why.clear();
+        }
+        answer.customers.push(picked);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::site::Shows;
+
+    use super::*;
+
+    #[test]
+    fn nobody_searches_by_something_hidden() {
+        let site = Site::default();
+        for (text, shows, wanted) in [
+            ("name contains \"Lee\"", Shows::Full, None),
+            ("name contains \"Lee\"", Shows::LastFour, Some("name")),
+            ("money > 500", Shows::LastFour, None),
+            ("money > 500", Shows::Nothing, Some("money")),
+            ("sum(purchase.price) > 500", Shows::Nothing, Some("price")),
+            ("count(purchase) > 3", Shows::Nothing, None),
+            (
+                "count(contact, outcome == \"sold\") > 3",
+                Shows::Nothing,
+                None,
+            ),
+            (
+                "count(contact, note contains \"Lee\") > 3",
+                Shows::LastFour,
+                Some("note"),
+            ),
+            (
+                "count(case, kind == \"complaint\" and open) > 0",
+                Shows::Nothing,
+                None,
+            ),
+            (
+                "count(case, subject contains \"Lee\") > 0",
+                Shows::LastFour,
+                Some("subject"),
+            ),
+        ] {
+            let formula = Formula::parse(text).expect(text);
+            let hidden = hidden_in(&formula, &site, &Mask::new(shows, None));
+            assert_eq!(hidden.as_deref(), wanted, "{text}");
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! The calls that are still to be written to companies' own systems.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use strowger_api as api;
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::crm::{Owed, keys};
+use strowger_core::ids::CrmName;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::state::decode_row;
+use strowger_platform::masking::HIDDEN;
+use strowger_service::NodeContext;
+use strowger_service::call::cdr_search;
+use strowger_service::crm::customers::{desk, reading};
+use strowger_service::error::Refused;
+use strowger_service::security::principal::Bearer;
+
+use crate::limits;
+
+/// Lists calls pending write-back to an external CRM, oldest first. The list is truncated per CRM.
+#[utoipa::path(get, path = "/v1/unwritten", responses((status = 200, body = [api::UnwrittenCall])))]
+pub async fn list(
+    State(context): State<Arc<NodeContext>>,
+) -> Result<Json<Vec<api::UnwrittenCall>>, Refused> {
+    let (tenant, site) = desk(&context)?;
+    let hides_names = Bearer::present()?.mask.hides_names();
+    let listing = reading(&context, move |rows| {
+        let mut calls = Vec::new();
+        let written = site.crms.iter().filter(|(_, spec)| spec.calls.is_some());
+        for (name, _) in written {
+            let prefix = keys::all_owed(&tenant, name);
+            let page = rows.scan(Table::Owed, &prefix, None, limits::PAGE_DEFAULT);
+            let owed = page.iter().filter_map(|(_, row)| decode_row::<Owed>(row));
+            calls.extend(owed.filter_map(|owed| call(rows, name, &owed)));
+        }
+        calls
+    });
+    let mut calls = listing.await?;
+    if hides_names {
+        let names = calls.iter_mut().filter_map(|call| call.name.as_mut());
+        names.for_each(|name| HIDDEN.clone_into(name));
+    }
+    Ok(Json(calls))
+}
+
+/// A call as lists show it; `None` if its record is deleted, since it is not written any more then.
+fn call(rows: &dyn RowsRead, crm: &CrmName, owed: &Owed) -> Option<api::UnwrittenCall> {
+    let (_, record) = cdr_search::of_call(rows, owed.call)?;
+    let customer = record.customer.as_ref();
+    let known = customer.and_then(|id| read_customer(rows, &record.tenant, id));
+    Some(api::UnwrittenCall {
+        crm: crm.to_string(),
+        call: owed.call.to_string(),
+        since_at: owed.since.rfc3339(),
+        number: record.outside().to_owned(),
+        agent: record.agent.as_ref().map(ToString::to_string),
+        customer: customer.map(ToString::to_string),
+        name: known.map(|known| known.profile.name),
+        from: record.from,
+        to: record.to,
+    })
+}

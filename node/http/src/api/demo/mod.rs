@@ -1,0 +1,108 @@
+//! Loads the synthetic history of `strowgerd demo`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use strowger_core::demo::{SyntheticCall, SyntheticDay};
+use strowger_core::ids::RecordingId;
+use strowger_core::recording::SoundCopy;
+use strowger_core::state::command::Command;
+use strowger_recording::store::Store;
+use strowger_service::NodeContext;
+use strowger_service::commit::{applied, commit, defect, stored};
+use strowger_service::error::{Body, Refused};
+
+use super::pbx::blocklist::level_2_site;
+use crate::limits;
+
+/// Calls and staffing intervals of one commit, which call control waits for.
+const ROWS_MAX: usize = 2_000;
+/// Recordings of one request, each of which stores the audio.
+const RECORDINGS_MAX: usize = 8;
+
+/// A part of the demo's history. Its format is internal and may change.
+#[derive(Debug, Deserialize, utoipa::ToSchema)]
+pub struct DemoHistory {
+    /// Calls and staffing.
+    #[schema(value_type = Object)]
+    day: SyntheticDay,
+    /// The audio of every recorded call: two interleaved A-law channels in base64.
+    audio: String,
+}
+
+/// Load synthetic history. Only the demo site accepts it.
+#[utoipa::path(post, path = "/v1/demo/history", request_body = DemoHistory,
+    responses((status = 200), (status = 400, body = strowger_api::ErrorBody), (status = 409, body = strowger_api::ErrorBody)))]
+pub async fn load(
+    State(context): State<Arc<NodeContext>>,
+    Body(DemoHistory { day, audio }): Body<DemoHistory>,
+) -> Result<Json<Value>, Refused> {
+    let site = level_2_site(&context, "synthetic history")?;
+    let recordings: Vec<RecordingId> = day
+        .calls
+        .iter()
+        .filter_map(SyntheticCall::recording_id)
+        .collect();
+    let (calls, is_last) = (day.calls.len(), day.is_last);
+    let fits = calls + day.staffing.len() <= ROWS_MAX && recordings.len() <= RECORDINGS_MAX;
+    let audio = STANDARD
+        .decode(audio)
+        .ok()
+        .filter(|_| fits)
+        .ok_or_else(|| {
+            Refused::bad_request(
+                "invalid or oversized history",
+                &format!(
+                    "send up to {ROWS_MAX} rows and {RECORDINGS_MAX} recordings, with base64 audio"
+                ),
+            )
+        })?;
+    // A check of the empty history must not be committed after the last day.
+    applied(&context, |state| {
+        !is_last || state.targets.len() == site.targets.len()
+    })
+    .await;
+    commit(
+        &context,
+        &Command::SyntheticDay(Box::new(day)),
+        limits::COMMIT_DEADLINE,
+    )
+    .await?;
+    for id in recordings {
+        store_audio(&context, id, audio.clone()).await?;
+    }
+    Ok(Json(json!({ "calls": calls })))
+}
+
+async fn store_audio(
+    context: &NodeContext,
+    id: RecordingId,
+    audio: Vec<u8>,
+) -> Result<(), Refused> {
+    let (catalog, reader) = (context.recordings(), context.recordings());
+    stored(context, move |rows| {
+        strowger_recording::catalog::is_kept(rows, id).then_some(())
+    })
+    .await?;
+    catalog.propose_keys(BTreeSet::from([id])).await;
+    let key = stored(context, move |_| reader.key(id)).await?;
+    let (key, data) = key
+        .zip(context.gauges.data())
+        .ok_or_else(|| Refused::not_found(format!("recording {id}")))?;
+    let samples =
+        strowger_supervisor::blocking(move || Store::new(&data).import(id, &key, &audio)).await;
+    let copy = SoundCopy {
+        recording: id,
+        samples: Some(samples.map_err(|error| defect(&error))?),
+    };
+    catalog
+        .note_copies(context.cluster.node(), vec![copy])
+        .await;
+    Ok(())
+}

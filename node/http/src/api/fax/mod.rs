@@ -1,0 +1,278 @@
+//! Sending and listing faxes. Each is a conversation whose first message has the document.
+
+use axum::Json;
+use axum::body::{Body, to_bytes};
+use axum::extract::{Path, Query, State};
+use serde::Deserialize;
+use serde_json::json;
+use strowger_api as api;
+use strowger_core::call::Caller;
+use strowger_core::conversation::{Content, Medium, MessageId, Outbound, Party, Sender, read};
+use strowger_core::fax::{header, subject};
+use strowger_core::ids::{AccountId, QueueName};
+use strowger_core::pbx::dial_plan::{Destination, route};
+use strowger_core::ports::RowsRead;
+use strowger_core::site::Site;
+use strowger_dialplan::numbering;
+use strowger_fax::{Document, FaxError, Program};
+use strowger_platform::fault::{Fault, code};
+use strowger_service::commit::defect;
+use strowger_service::crm::customers::{desk, filled, reading};
+use strowger_service::error::Refused;
+use strowger_service::security::access_scope::Thing;
+use strowger_service::security::principal::Bearer;
+use strowger_service::{NodeContext, conversation};
+use tokio::sync::Semaphore;
+
+use super::conversation::{Shared, acting_agent, lists};
+use super::pbx::forwarding::as_written;
+use crate::limits;
+
+/// Each conversion takes a core, and holds its document in memory.
+static CONVERSIONS: Semaphore = Semaphore::const_new(2);
+
+/// The envelope of an outbound fax.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Envelope {
+    /// An external number or an extension.
+    to: String,
+    /// The fax line; optional if there is only one.
+    line: Option<String>,
+}
+
+/// A page of faxes.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct FaxPage {
+    /// The last id of the previous page.
+    after: Option<String>,
+    /// The page size.
+    limit: Option<usize>,
+}
+
+/// Lists the fax lines of the token's queues.
+#[utoipa::path(get, path = "/v1/fax-lines", responses((status = 200, body = [api::FaxLine])))]
+pub async fn lines(State(context): Shared) -> Result<Json<Vec<api::FaxLine>>, Refused> {
+    let Ok((_, site)) = desk(&context) else {
+        return Ok(Json(Vec::new()));
+    };
+    let line = |name: &str| api::FaxLine {
+        name: name.to_owned(),
+        number: site.fax_number(name).cloned(),
+    };
+    Ok(Json(
+        usable_lines(&context, &Bearer::present()?, &site)
+            .into_iter()
+            .map(line)
+            .collect(),
+    ))
+}
+
+/// Lists sent and received faxes, newest first.
+#[utoipa::path(get, path = "/v1/faxes", params(FaxPage),
+    responses((status = 200, body = [api::Fax]), (status = 400, body = api::ErrorBody)))]
+pub async fn list(
+    State(context): Shared,
+    Query(page): Query<FaxPage>,
+) -> Result<Json<Vec<api::Fax>>, Refused> {
+    let filter =
+        json!({ "state": "all", "channel": "fax", "before": page.after, "limit": page.limit });
+    let filter = serde_json::from_value(filter).map_err(|error| Refused(defect(&error)))?;
+    let Json(found) = lists::list(State(context.clone()), Query(filter)).await?;
+    reading(&context, move |rows| {
+        Json(
+            found
+                .into_iter()
+                .filter_map(|one| view(rows, one))
+                .collect(),
+        )
+    })
+    .await
+}
+
+/// Returns a fax.
+#[utoipa::path(get, path = "/v1/faxes/{id}", params(("id" = String, Path)),
+    responses((status = 200, body = api::Fax), (status = 404, body = api::ErrorBody)))]
+pub async fn show(
+    State(context): Shared,
+    Path(id): Path<String>,
+) -> Result<Json<api::Fax>, Refused> {
+    let Json(found) = super::conversation::show(State(context.clone()), Path(id.clone())).await?;
+    let fax = reading(&context, move |rows| view(rows, found)).await?;
+    fax.map(Json)
+        .ok_or_else(|| Refused::not_found(format!("fax {id}")))
+}
+
+/// Queues a PDF or TIFF file of at most 10 MB and 100 pages as a fax.
+#[utoipa::path(post, path = "/v1/faxes", params(Envelope), request_body(content = String, content_type = "application/octet-stream"),
+    responses((status = 200, body = api::Fax), (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
+pub async fn send(
+    State(context): Shared,
+    Query(envelope): Query<Envelope>,
+    body: Body,
+) -> Result<Json<api::Fax>, Refused> {
+    let (bearer, (_, site)) = (Bearer::present()?, desk(&context)?);
+    context.count_change(&bearer)?;
+    let line = choose_line(
+        &usable_lines(&context, &bearer, &site),
+        filled(envelope.line),
+    )?;
+    let (dial, address) = recipient(&context, &bearer, &site, envelope.to).await?;
+    let document = convert(body).await?;
+    let mut content = Content::default();
+    content.headers.extend([
+        (header::DIAL.to_owned(), dial),
+        (header::PAGES.to_owned(), document.pages.to_string()),
+    ]);
+    content.attachments.push(
+        conversation::upload(&context, None, "fax.pdf", "application/pdf", &document.pdf).await?,
+    );
+    content.attachments.push(
+        conversation::upload(&context, None, "fax.tiff", "image/tiff", &document.tiff).await?,
+    );
+    let fax = Outbound {
+        account: AccountId::new(Medium::Fax, &line),
+        to: Party {
+            address,
+            ..Party::default()
+        },
+        subject: subject(document.pages),
+        content,
+        sender: Sender::Agent(super::conversation::messages::author(&bearer)),
+        ..Outbound::default()
+    };
+    let id = conversation::start(&context, fax)
+        .await?
+        .message
+        .conversation;
+    show(State(context), Path(id.to_string())).await
+}
+
+/// A line without a queue is only for tokens without a scope.
+fn usable_lines<'s>(context: &NodeContext, bearer: &Bearer, site: &'s Site) -> Vec<&'s str> {
+    let state = context.state.read();
+    let agent = acting_agent(bearer).and_then(|id| state.agents.get(&(site.tenant.clone(), id)));
+    let is_own = |queue: &QueueName| match agent {
+        Some(agent) => agent
+            .queues(site.agents.get(&agent.id))
+            .any(|own| own == queue),
+        None => bearer.scope.sees(&state, Thing::Queue(queue.as_str())),
+    };
+    let usable = site.faxes.iter().filter(|(_, spec)| {
+        bearer.scope.is_everything() || spec.queue.as_ref().is_some_and(is_own)
+    });
+    usable.map(|(name, _)| name.as_str()).collect()
+}
+
+fn choose_line(usable: &[&str], name: Option<String>) -> Result<String, Refused> {
+    match (name, usable) {
+        (_, []) => Err(Refused::bad_request(
+            "no fax line is available",
+            "add a [[fax]] section with one of your queues to the site file",
+        )),
+        (Some(name), _) if usable.contains(&name.as_str()) => Ok(name),
+        (Some(name), _) => Err(Refused::unknown("fax line", &name, usable.iter().copied())),
+        (None, [only]) => Ok((*only).to_owned()),
+        (None, _) => Err(Refused::bad_request(
+            "there are several fax lines",
+            &format!("set `line` (--line) to one of {}", usable.join(", ")),
+        )),
+    }
+}
+
+/// The number to dial, and the recipient's address.
+async fn recipient(
+    context: &NodeContext,
+    bearer: &Bearer,
+    site: &Site,
+    to: String,
+) -> Result<(String, String), Refused> {
+    // An unescaped plus sign in a query arrives as a space, and the rest would be another number.
+    let Some(digits) = numbering::plain(&to)
+        .filter(|_| to.len() <= limits::USER_BYTES_MAX && !to.starts_with(' '))
+    else {
+        return Err(Refused::bad_request(
+            format!("invalid fax number \"{to:.40}\""),
+            "use a number such as +4930555010; in a URL, write + as %2B",
+        ));
+    };
+    let dialled = as_written(context, vec![digits]).await.concat();
+    let why = match route(site, |_| true, &Caller::at_extension("".into()), &dialled) {
+        Destination::Trunk { to, number } => {
+            return Ok((
+                to,
+                numbering::e164(&site.numbering, &number)
+                    .map_or(number, |number| number.to_string()),
+            ));
+        }
+        Destination::Extension(extension) if !bearer.scope.is_clients() => {
+            return Ok((extension.to_string(), extension.to_string()));
+        }
+        Destination::Refused(_) | Destination::Extension(_) => "no outbound route matches it",
+        Destination::Emergency { .. } => "it is an emergency number",
+        _ => "it is one of the PBX's own numbers",
+    };
+    Err(Refused::bad_request(
+        format!("cannot fax to {to}: {why}"),
+        "use an external number, or the extension of a fax machine",
+    ))
+}
+
+async fn convert(body: Body) -> Result<Document, Refused> {
+    let permit = CONVERSIONS.acquire().await;
+    let converted = match to_bytes(body, api::FAX_FILE_BYTES_MAX).await {
+        Ok(file) => {
+            let conversion =
+                tokio::task::spawn_blocking(move || (Program::current().convert(&file), permit));
+            conversion.await.map_err(|error| Refused(defect(&error)))?.0
+        }
+        Err(_) => Err(FaxError::Document(format!(
+            "the upload is incomplete or larger than {} MB",
+            api::FAX_FILE_BYTES_MAX >> 20
+        ))),
+    };
+    converted.map_err(|error| {
+        let code = if matches!(error, FaxError::Document(_)) {
+            code::FAX_DOCUMENT
+        } else {
+            code::FAX_UNAVAILABLE
+        };
+        Refused(Fault::new(code, error.to_string(), error.remedy()))
+    })
+}
+
+fn view(rows: &dyn RowsRead, conversation: api::Conversation) -> Option<api::Fax> {
+    let message = read::message(
+        rows,
+        MessageId {
+            conversation: conversation.id.parse().ok()?,
+            seq: 1,
+        },
+    )?;
+    let field = |name: &str| message.content.headers.get(name).cloned();
+    let partial = field(header::PARTIAL);
+    Some(api::Fax {
+        pdf: format!(
+            "/v1/interactions/{}/attachments/{}",
+            conversation.id,
+            message.content.attachments.first()?.id
+        ),
+        line: conversation.account.strip_prefix("fax:")?.to_owned(),
+        id: conversation.id,
+        at: conversation.started_at,
+        direction: conversation.direction,
+        number: conversation.address,
+        state: if partial.is_some() {
+            "partial"
+        } else {
+            message.status.as_str()
+        }
+        .to_owned(),
+        pages: field(header::PAGES)?.parse().ok()?,
+        attempts: message.attempts,
+        error: partial.or(message.error),
+        transport: field(header::TRANSPORT),
+        bit_rate: field(header::BIT_RATE).and_then(|rate| rate.parse().ok()),
+        call: field(header::CALL),
+    })
+}

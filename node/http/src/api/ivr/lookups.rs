@@ -1,0 +1,79 @@
+//! Tries what flows look up.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::Json;
+use axum::extract::{Query, State};
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::ids::{LookUpName, TenantId};
+use strowger_core::ivr::flow::MenuAnswer;
+use strowger_core::limits::LOOK_UP_KEY_BYTES;
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, tenant};
+use strowger_site::walk::Asked;
+
+use crate::limits;
+
+/// Lookup test parameters.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Wanted {
+    /// Name of the lookup.
+    name: String,
+    /// Lookup key, such as an order number.
+    key: String,
+}
+
+/// Runs a lookup (data dip) from this node.
+#[utoipa::path(get, path = "/v1/look-up", params(Wanted),
+    responses((status = 200, body = api::LookUpTest), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody)))]
+pub async fn test(
+    State(context): State<Arc<NodeContext>>,
+    Query(wanted): Query<Wanted>,
+) -> Result<Json<api::LookUpTest>, Refused> {
+    if !(1..=LOOK_UP_KEY_BYTES).contains(&wanted.key.len()) {
+        let next = "for example, name=orders&key=471100";
+        return Err(Refused::bad_request(
+            "the lookup key is missing or too long",
+            next,
+        ));
+    }
+    let tenant = tenant(&context.state.read());
+    let tested = match (tenant, context.gauges.look_ups()) {
+        (Some(tenant), Some(look_ups)) => look_ups.test(&tenant, &wanted.name, &wanted.key).await,
+        _ => None,
+    };
+    let tested = tested.ok_or_else(|| {
+        let state = context.state.read();
+        let site = strowger_service::tenant(&state).and_then(|tenant| state.site(&tenant));
+        let known = site.into_iter().flat_map(|site| site.look_ups.keys());
+        let known: Vec<&str> = known.map(LookUpName::as_str).collect();
+        Refused::unknown("lookup", &wanted.name, known.into_iter())
+    })?;
+    Ok(Json(tested))
+}
+
+/// Answers what an imagined caller looks up, on a thread that may block. After some seconds there are no
+/// answers any more: `strowger` does not wait much longer for the whole way.
+pub(crate) fn for_walker(
+    context: &NodeContext,
+    tenant: &TenantId,
+) -> impl Fn(&Asked) -> MenuAnswer + Send + use<> {
+    let (look_ups, tenant) = (context.gauges.look_ups(), tenant.clone());
+    let (runtime, until) = (
+        tokio::runtime::Handle::current(),
+        Instant::now() + limits::LOOK_UP_TEST,
+    );
+    move |asked: &Asked| {
+        let in_time = Instant::now() < until;
+        let Some(look_ups) = look_ups.clone().filter(|_| in_time) else {
+            return MenuAnswer::Silence;
+        };
+        match asked.clone() {
+            Asked::Value(question) => runtime.block_on(look_ups.answer(tenant.clone(), question)),
+            Asked::Secret(question) => runtime.block_on(look_ups.check(tenant.clone(), question)),
+        }
+    }
+}

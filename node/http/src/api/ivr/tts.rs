@@ -1,0 +1,120 @@
+//! Texts as callers hear them: as a file, or at a phone.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Query, State};
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::ids::Extension;
+use strowger_core::ivr::text::{SpokenPart, SpokenText};
+use strowger_core::ivr::value::ValueKind;
+use strowger_core::state::command::Dial;
+use strowger_service::error::{Body, Refused};
+use strowger_service::{NodeContext, tenant};
+use strowger_speech::tts::of_site::SiteVoice;
+use strowger_speech::tts::{Utterance, is_voice};
+
+use crate::api::call::dial::ring;
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// TTS parameters.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Asked {
+    /// The text to synthesise.
+    text: String,
+    /// TTS voice. Defaults to the voice in the site configuration.
+    voice: Option<String>,
+}
+
+/// A voice for the texts of a site that is to be applied.
+pub(crate) fn site_voice(context: &NodeContext) -> SiteVoice {
+    let (voices, store) = (context.gauges.voices(), context.blobs.store());
+    SiteVoice::new(voices, &context.state.read(), store)
+}
+
+/// A text in the voice that was asked for, or in that of the site.
+pub(crate) fn utterance(
+    context: &NodeContext,
+    text: &str,
+    voice: Option<String>,
+) -> Result<Utterance, Refused> {
+    let letters = text.chars().count();
+    if !text.contains(char::is_alphanumeric) || letters > limits::TEXT_LETTERS_MAX {
+        let next = format!(
+            "enter a text of at most {} characters",
+            limits::TEXT_LETTERS_MAX
+        );
+        return Err(Refused::bad_request("the text is empty or too long", &next));
+    }
+    let value = text
+        .split_once('{')
+        .and_then(|(_, rest)| rest.split_once('}'));
+    if let Some((name, _)) = value {
+        let what = format!("variable {{{name}}} only has a value during a call in an IVR flow");
+        let next = "replace it with a sample value, such as twelve dollars";
+        return Err(Refused::bad_request(what, next));
+    }
+    if voice.as_deref().is_some_and(|voice| !is_voice(voice)) {
+        let what = "invalid TTS voice name";
+        return Err(Refused::bad_request(what, "use a name such as en-gb"));
+    }
+    let of_site = || {
+        let state = context.state.read();
+        let site = state.sites.values().next();
+        site.and_then(|row| row.site.voice.clone())
+    };
+    let voice = voice.or_else(of_site);
+    Ok(Utterance::new(voice.as_deref(), text))
+}
+
+/// Synthesises a text with TTS and returns a WAV file.
+#[utoipa::path(get, path = "/v1/say", params(Asked),
+    responses((status = 200, content_type = "audio/wav"), (status = 400, body = api::ErrorBody),
+        (status = 422, body = api::ErrorBody)))]
+pub async fn hear(State(context): Shared, Query(asked): Query<Asked>) -> Result<Response, Refused> {
+    let utterance = utterance(&context, &asked.text, asked.voice)?;
+    let voices = context.gauges.voices();
+    let spoken = voices.speak(&utterance, limits::TEXT_SPOKEN).await;
+    let clip = spoken.map_err(|why| why.fault(&utterance.text))?;
+    Ok(([(header::CONTENT_TYPE, "audio/wav")], clip.to_wav()).into_response())
+}
+
+/// Calls a phone and plays a text with TTS.
+#[utoipa::path(post, path = "/v1/say", request_body = api::SayWish,
+    responses((status = 200), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody),
+        (status = 422, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
+pub async fn play(
+    State(context): Shared,
+    Body(wish): Body<api::SayWish>,
+) -> Result<Json<serde_json::Value>, Refused> {
+    let tenant = tenant(&context.state.read());
+    let tenant =
+        tenant.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    let utterance = utterance(&context, &wish.text, wish.voice)?;
+    // The node that calls the phone may be another one, and gets the sound as well.
+    let voices = context.gauges.voices();
+    let spoken = voices.speak_for_all(&utterance, limits::TEXT_SPOKEN).await;
+    spoken.map_err(|why| why.fault(&utterance.text))?;
+    let text = SpokenText {
+        voice: Some(utterance.voice),
+        language: None,
+        own_words: None,
+        parts: vec![SpokenPart::Value(ValueKind::Text, utterance.text)],
+    };
+    let wish = Dial {
+        extension: Extension::from(wish.at),
+        to: "say".to_owned(),
+        called: None,
+        auto_answer: false,
+        plays: None,
+        says: Some(text),
+        data: Default::default(),
+    };
+    ring(&context, tenant, wish).await
+}

@@ -1,0 +1,104 @@
+//! The dead-letter list: reading, resending and discarding.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use serde_json::{Value, json};
+use strowger_api as api;
+use strowger_core::limits::OWED_WRITTEN;
+use strowger_core::operations::dead_letter::{DeadLetterChange, DeadLetterRow};
+use strowger_core::state::command::{Command, Refusal};
+use strowger_service::NodeContext;
+use strowger_service::commit::{applied, commit};
+use strowger_service::error::Refused;
+use strowger_service::view::operations::dead_letters::{dead_letter, id};
+
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// Lists dead letters (messages rejected by a webhook or CRM), oldest first.
+#[utoipa::path(get, path = "/v1/dead-letters", responses((status = 200, body = [api::DeadLetter])))]
+pub async fn list(State(context): Shared) -> Json<Vec<api::DeadLetter>> {
+    Json(
+        context
+            .state
+            .read()
+            .dead_letters
+            .values()
+            .map(dead_letter)
+            .collect(),
+    )
+}
+
+/// Queues dead letters for delivery. `selector` is an id, or the name of a webhook or CRM. Returns their `count`.
+#[utoipa::path(post, path = "/v1/dead-letters/{selector}/resend", params(("selector" = String, Path)),
+    responses((status = 200), (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
+pub async fn resend(
+    State(context): Shared,
+    Path(selector): Path<String>,
+) -> Result<Json<Value>, Refused> {
+    let selected = select(&context, &selector)?;
+    if let Some(row) = selected
+        .iter()
+        .find(|row| !context.state.read().can_resend(row))
+    {
+        let why = format!(
+            "the receiver of {} was removed or belongs to another client; restore it in the site \
+             file, or discard the message",
+            id(row)
+        );
+        return Err(Refused::by_state(&Refusal::Conflict(why)));
+    }
+    change(&context, &selected, DeadLetterChange::Resend).await
+}
+
+/// Deletes dead letters. `selector` is an id, or the name of a webhook or CRM. Returns their `count`.
+#[utoipa::path(delete, path = "/v1/dead-letters/{selector}", params(("selector" = String, Path)),
+    responses((status = 200), (status = 404, body = api::ErrorBody)))]
+pub async fn discard(
+    State(context): Shared,
+    Path(selector): Path<String>,
+) -> Result<Json<Value>, Refused> {
+    let selected = select(&context, &selector)?;
+    let count = change(&context, &selected, DeadLetterChange::Remove).await?;
+    applied(&context, |state| {
+        selected
+            .iter()
+            .all(|row| !state.dead_letters.contains_key(&row.id))
+    })
+    .await;
+    Ok(count)
+}
+
+fn select(context: &NodeContext, selector: &str) -> Result<Vec<DeadLetterRow>, Refused> {
+    let state = context.state.read();
+    let matches =
+        |row: &&DeadLetterRow| row.delivery.receiver().1 == selector || id(row) == selector;
+    let selected: Vec<DeadLetterRow> = state
+        .dead_letters
+        .values()
+        .filter(matches)
+        .cloned()
+        .collect();
+    if selected.is_empty() {
+        return Err(Refused::not_found(format!(
+            "dead letter with the id or receiver \"{selector}\""
+        )));
+    }
+    Ok(selected)
+}
+
+/// Commits in batches, so that no log entry delays calls.
+async fn change(
+    context: &NodeContext,
+    rows: &[DeadLetterRow],
+    change: fn(Vec<u64>) -> DeadLetterChange,
+) -> Result<Json<Value>, Refused> {
+    for batch in rows.chunks(OWED_WRITTEN) {
+        let command = Command::DeadLetters(change(batch.iter().map(|row| row.id).collect()));
+        commit(context, &command, limits::COMMIT_DEADLINE).await?;
+    }
+    Ok(Json(json!({ "count": rows.len() })))
+}

@@ -1,0 +1,363 @@
+//! The event stream over WebSocket (RFC 6455), which can be resumed from a cursor.
+//!
+//! Nothing is buffered for a reader: events are read from the rows when the reader can take
+//! them. A reader that is too slow is closed with code 1008. If the event of a cursor is not
+//! stored any more, the answer is a `resync` error and code 4000. A reader that has seen more
+//! at another node than this one has applied is closed with code 1013: nothing is lost, and any
+//! other node can go on. When the reader's token is revoked or ends, so does the stream, with code
+//! 4001.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade};
+use axum::extract::{Query, State};
+use axum::response::Response;
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::operations::event::{EventRow, event_key};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::security::access::Role;
+use strowger_core::state::command::Command;
+use strowger_core::state::decode_row;
+use strowger_core::state::engine::machine::encode_command;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::masking::Mask;
+use strowger_service::call::cdr_search;
+use strowger_service::error::Refused;
+use strowger_service::security::access_scope::{AccessScope, Watch};
+use strowger_service::security::principal::Bearer;
+use strowger_service::{NodeContext, view};
+use tokio::time::{Instant, timeout};
+
+use crate::limits;
+
+/// Close code: begin anew, since events after the cursor are not stored any more.
+const CLOSE_RESYNC: u16 = 4000;
+/// Close code: the reader is too slow (RFC 6455 §7.4.1, policy).
+const CLOSE_SLOW: u16 = 1008;
+/// Close code: this node shuts down.
+const CLOSE_ENDING: u16 = 1001;
+/// Close code: try another node (RFC 6455 §7.4.2, registered as "try again later").
+const CLOSE_BEHIND: u16 = 1013;
+/// Close code: internal error.
+const CLOSE_ERROR: u16 = 1011;
+/// Close code: the reader's token is not valid any more.
+const CLOSE_REVOKED: u16 = 4001;
+/// How long a reader waits whose cursor is ahead of this node. Then it is sent elsewhere: it
+/// has read from a node that had applied more.
+const CATCH_UP: Duration = Duration::from_secs(3);
+
+/// The cursor in the query.
+#[derive(Debug, Deserialize)]
+pub struct From {
+    from: Option<String>,
+}
+
+/// From where events are sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Start {
+    /// Only new events.
+    Now,
+    /// From the oldest event stored.
+    Oldest,
+    /// After this event.
+    After(u64, u32),
+}
+
+fn start(from: Option<&str>) -> Option<Start> {
+    match from {
+        None | Some("" | "now") => Some(Start::Now),
+        Some("0") => Some(Start::Oldest),
+        Some(cursor) => {
+            let (index, n) = cursor.split_once('.')?;
+            Some(Start::After(index.parse().ok()?, n.parse().ok()?))
+        }
+    }
+}
+
+/// Connects a reader.
+pub async fn connect(
+    State(context): State<Arc<NodeContext>>,
+    Query(from): Query<From>,
+    upgrade: WebSocketUpgrade,
+) -> Result<Response, Refused> {
+    let bearer = Bearer::present()?;
+    let text = from.from.as_deref();
+    let start = start(text).ok_or_else(|| {
+        let what = format!("invalid cursor \"{}\"", text.unwrap_or(""));
+        Refused::bad_request(what, "use from=now, from=0 or an event's cursor")
+    })?;
+    let place = Place::take(&context, &bearer).ok_or_else(|| {
+        let what = "too many event stream connections";
+        Refused(Fault::new(
+            code::BUSY,
+            what,
+            "close unused connections, or try another node",
+        ))
+    })?;
+    let upgrade = upgrade
+        // A page offers this one beside its token, and breaks off if it is not taken.
+        .protocols(["strowger"])
+        .max_message_size(4_096)
+        .max_write_buffer_size(256 << 10);
+    Ok(upgrade.on_upgrade(move |socket| async move {
+        serve(&place.context, socket, start, bearer).await;
+    }))
+}
+
+/// A place among the readers, given back when dropped.
+struct Place {
+    context: Arc<NodeContext>,
+    name: String,
+}
+
+impl Place {
+    fn take(context: &Arc<NodeContext>, bearer: &Bearer) -> Option<Self> {
+        let mut readers = context.readers.0.lock();
+        let all: usize = readers.values().sum();
+        // A client's tokens share one allowance, because its administrator can create more.
+        let name = bearer
+            .scope
+            .client()
+            .map_or_else(|| bearer.name.clone(), |client| format!("\0{client}"));
+        let own = readers.get(&name).copied().unwrap_or(0);
+        let (most, kept) = match bearer.role {
+            Role::Admin => (limits::EVENT_READERS_MAX, 0),
+            // One token cannot keep the others out.
+            Role::Supervisor | Role::Agent | Role::Reader => {
+                (limits::EVENT_READERS_PER_TOKEN, limits::EVENT_READERS_KEPT)
+            }
+        };
+        if all + kept >= limits::EVENT_READERS_MAX || own >= most {
+            return None;
+        }
+        readers.insert(name.clone(), own + 1);
+        Some(Self {
+            context: Arc::clone(context),
+            name,
+        })
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let mut readers = self.context.readers.0.lock();
+        if let Some(own) = readers.get_mut(&self.name) {
+            *own -= 1;
+        }
+        readers.retain(|_, own| *own > 0);
+    }
+}
+
+/// Why a reader's stream ends.
+enum End {
+    /// The reader left.
+    Left,
+    /// Closed by us with this code.
+    Close(u16, &'static str),
+    /// Its cursor is too old.
+    Resync,
+}
+
+async fn serve(context: &NodeContext, mut socket: WebSocket, start: Start, bearer: Bearer) {
+    let end = match context
+        .guarded(stream(context, &mut socket, start, bearer))
+        .await
+    {
+        Ok(end) => end,
+        Err(refused) if refused.0.code == code::UNAVAILABLE => {
+            End::Close(CLOSE_BEHIND, "node is unavailable, try another node")
+        }
+        Err(Refused(fault)) => {
+            if let Ok(text) = serde_json::to_string(&fault.body()) {
+                let _ = put(&mut socket, Message::text(text)).await;
+            }
+            End::Close(CLOSE_ERROR, "cannot read an event")
+        }
+    };
+    let (code, reason) = match end {
+        End::Left => return,
+        End::Close(code, reason) => (code, reason),
+        End::Resync => {
+            let what = "events after this cursor are no longer retained";
+            let next = "reload the current state and resume with from=now";
+            let body = Fault::new(code::RESYNC, what, next).body();
+            if let Ok(text) = serde_json::to_string(&body) {
+                let _ = put(&mut socket, Message::text(text)).await;
+            }
+            (CLOSE_RESYNC, "resync")
+        }
+    };
+    let frame = CloseFrame {
+        code,
+        reason: reason.into(),
+    };
+    let _ = put(&mut socket, Message::Close(Some(frame))).await;
+}
+
+async fn put(socket: &mut WebSocket, message: Message) -> Result<(), End> {
+    match timeout(limits::EVENT_WRITE_TIMEOUT, socket.send(message)).await {
+        Ok(Ok(())) => Ok(()),
+        Ok(Err(_)) => Err(End::Left),
+        Err(_) => Err(End::Close(CLOSE_SLOW, "slow consumer")),
+    }
+}
+
+async fn stream(
+    context: &NodeContext,
+    socket: &mut WebSocket,
+    start: Start,
+    bearer: Bearer,
+) -> End {
+    let (author, mut mask) = (bearer.author, bearer.mask);
+    // A reader of lists learns no more of customers than lists of calls show.
+    let no_customers = bearer.role == Role::Reader || mask.hides_names();
+    let mut watch = Watch::new(bearer.scope, bearer.name, no_customers);
+    context.desktop_seen(watch.scope());
+    let mut applied = context.cluster.applied();
+    let mut after = match begin(context, start).await {
+        Ok(after) => after,
+        Err(end) => return end,
+    };
+    let mut ping =
+        tokio::time::interval_at(Instant::now() + limits::EVENT_PING, limits::EVENT_PING);
+    loop {
+        // Mark first, then read: nothing that is applied meanwhile is missed.
+        applied.mark_unchanged();
+        if let Some(bearer) = context.bearer_of(author) {
+            watch.renew(bearer.scope);
+            mask = bearer.mask;
+        }
+        let left = loop {
+            let Some(left) = context.valid_for(author) else {
+                return End::Close(CLOSE_REVOKED, "token expired or revoked");
+            };
+            match batch(context, socket, &mut after, (&mut watch, &mask)).await {
+                Ok(true) => {}
+                Ok(false) => break left,
+                Err(end) => return end,
+            }
+        };
+        tokio::select! {
+            changed = applied.changed() => if changed.is_err() {
+                return End::Close(CLOSE_ENDING, "node shutting down");
+            },
+            () = context.stop.cancelled() => return End::Close(CLOSE_ENDING, "node shutting down"),
+            () = tokio::time::sleep(left) => {}
+            _ = ping.tick() => {
+                context.desktop_seen(watch.scope());
+                if let Err(end) = put(socket, Message::Ping(Vec::new().into())).await {
+                    return end;
+                }
+            }
+            message = socket.recv() => match message {
+                Some(Ok(Message::Close(_)) | Err(_)) | None => return End::Left,
+                // Readers send nothing of interest; the library handles pongs.
+                Some(Ok(_)) => {}
+            },
+        }
+    }
+}
+
+/// The key to read after.
+async fn begin(context: &NodeContext, start: Start) -> Result<Vec<u8>, End> {
+    match start {
+        Start::Now => Ok(event_key(context.state.read().meta.index, u32::MAX).to_vec()),
+        Start::Oldest => Ok(Vec::new()),
+        Start::After(index, n) => {
+            let reached = timeout(CATCH_UP, context.cluster.wait_applied(index)).await;
+            if reached != Ok(true) {
+                return Err(match is_unknown(context, index).await {
+                    true => End::Resync,
+                    false => End::Close(CLOSE_BEHIND, "node is lagging, try another node"),
+                });
+            }
+            let key = event_key(index, n).to_vec();
+            match context.cluster.rows().get(Table::Event, &key) {
+                Some(_) => Ok(key),
+                None => Err(End::Resync),
+            }
+        }
+    }
+}
+
+/// True when no node has an entry of this index: an entry committed just now has a lower one.
+async fn is_unknown(context: &NodeContext, index: u64) -> bool {
+    let command = encode_command(&Command::Tick);
+    let (_, committed) = context.cluster.propose_indexed(command, CATCH_UP).await;
+    committed != 0 && committed < index
+}
+
+fn sees(context: &NodeContext, rows: &dyn RowsRead, watch: &mut Watch, event: &EventRow) -> bool {
+    let call = watch.call_of(event);
+    match call.and_then(|call| cdr_search::of_call(rows, call)) {
+        Some((_, record)) => watch.sees_by(&record, event),
+        None => watch.sees(&context.state.read(), event),
+    }
+}
+
+/// An event without the withheld numbers of its call.
+fn redact(
+    context: &NodeContext,
+    rows: &dyn RowsRead,
+    scope: &AccessScope,
+    event: api::Event,
+) -> api::Event {
+    let named = || event.fields.get("call")?.as_str()?.parse().ok();
+    match event.entity.parse().ok().or_else(named) {
+        Some(call) => scope.withheld_in(&context.state, rows, call).redact(event),
+        None => event,
+    }
+}
+
+/// Sends the next events. True when there may be more.
+async fn batch(
+    context: &NodeContext,
+    socket: &mut WebSocket,
+    after: &mut Vec<u8>,
+    (watch, mask): (&mut Watch, &Mask),
+) -> Result<bool, End> {
+    let rows = context.cluster.rows();
+    let from = (!after.is_empty()).then_some(after.as_slice());
+    let page = rows.scan(Table::Event, &[], from, limits::EVENTS_PER_READ);
+    let full = page.len() == limits::EVENTS_PER_READ;
+    for (key, value) in page {
+        let event = decode_row::<EventRow>(&value);
+        let event = event
+            .filter(|row| watch.is_everything() || sees(context, &*rows, watch, row))
+            .map(|row| match watch.scope().client() {
+                Some(_) => watch.without_foreign_author(&context.state.read(), row),
+                None => row,
+            })
+            .and_then(|row| view::operations::event(&key, watch.told(row)))
+            .map(|event| redact(context, &*rows, watch.scope(), event));
+        *after = key;
+        let text = event.and_then(|event| serde_json::to_string(&event).ok());
+        if let Some(text) = text {
+            put(socket, Message::text(mask.json(text))).await?;
+        }
+    }
+    Ok(full)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cursors_are_read_or_refused() {
+        let table = [
+            (None, Some(Start::Now)),
+            (Some("now"), Some(Start::Now)),
+            (Some("0"), Some(Start::Oldest)),
+            (Some("42.7"), Some(Start::After(42, 7))),
+            (Some("42"), None),
+            (Some("x.1"), None),
+            (Some("-1.1"), None),
+        ];
+        for (text, wanted) in table {
+            assert_eq!(start(text), wanted, "{text:?}");
+        }
+    }
+}

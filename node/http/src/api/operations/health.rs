@@ -1,0 +1,173 @@
+//! Whether the process runs, whether the node is ready, and its metrics.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use axum::extract::{ConnectInfo, State};
+use axum::http::{StatusCode, header};
+use axum::response::IntoResponse;
+use serde_json::json;
+use strowger_platform::fault::code;
+use strowger_platform::{bootstrap, memory};
+use strowger_service::error::Refused;
+use strowger_service::security::access_scope::AccessScope;
+use strowger_service::{NodeContext, view};
+use strowger_statistics::Of;
+
+use crate::api::listen::Peer;
+use crate::metrics::{Readings, text};
+
+type Shared = State<Arc<NodeContext>>;
+
+/// Liveness probe: the process responds, is not fenced off, and signalling and call processing are running.
+#[utoipa::path(get, path = "/health/live", responses((status = 200), (status = 503)))]
+pub async fn live(State(context): Shared) -> impl IntoResponse {
+    let crashing = strowger_supervisor::tasks()
+        .into_iter()
+        .filter(|(_, status)| status.is_down())
+        .map(|(task, _)| format!("task {task} keeps crashing"));
+    // Not while it catches up, which a restart would only delay.
+    let fence = context
+        .cluster
+        .unavailable()
+        .filter(|state| !state.is_catching_up());
+    let why: Vec<String> = crashing
+        .chain(fence.map(|state| state.to_string()))
+        .chain(context.sign_of_life.missing())
+        .collect();
+    if why.is_empty() {
+        return (StatusCode::OK, axum::Json(json!({ "live": true })));
+    }
+    (
+        StatusCode::SERVICE_UNAVAILABLE,
+        axum::Json(json!({ "live": false, "why": why })),
+    )
+}
+
+/// Returns the paths of the files that the CLI needs to connect. Local requests only; file permissions control who
+/// can read the files.
+#[utoipa::path(get, path = "/health/files",
+    responses((status = 200), (status = 404, body = strowger_api::ErrorBody)))]
+pub async fn files(
+    State(context): Shared,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+) -> Result<impl IntoResponse, Refused> {
+    let data = context.gauges.data().filter(|_| peer.0.ip().is_loopback());
+    let data = data.ok_or_else(|| Refused::not_found("path /health/files"))?;
+    Ok(axum::Json(json!({
+        "token_file": bootstrap::token_file(&data),
+        "ca_file": bootstrap::ca_file(&data),
+    })))
+}
+
+/// Warnings that no call shows until it is late, each with what to do: backups that are missing, and phones that
+/// log in as unknown extensions.
+fn notes(context: &NodeContext) -> Vec<String> {
+    let alarms = context.alarms(&AccessScope::Everything).into_iter();
+    let noted = [code::BACKUP_LATE, code::ACCOUNT_UNKNOWN];
+    let notes = alarms.filter(|alarm| noted.contains(&alarm.code.as_str()));
+    let notes = notes.map(|alarm| format!("{}; {}", alarm.what, alarm.next));
+    notes.collect()
+}
+
+/// Readiness probe: the node has caught up with the log, has quorum and serves SIP on the addresses it holds. Local
+/// requests also get `notes`, which identify phones and do not affect readiness.
+#[utoipa::path(get, path = "/health/ready", responses((status = 200), (status = 503)))]
+pub async fn ready(
+    State(context): Shared,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+) -> impl IntoResponse {
+    let why = context.unready();
+    let status = if why.is_empty() {
+        StatusCode::OK
+    } else {
+        StatusCode::SERVICE_UNAVAILABLE
+    };
+    let mut answer = json!({ "ready": why.is_empty(), "why": why });
+    // While calls hang, the notes may wait for the same lock.
+    if peer.0.ip().is_loopback() && context.sign_of_life.missing().is_none() {
+        answer["notes"] = json!(notes(&context));
+    }
+    (status, axum::Json(answer))
+}
+
+/// Returns Prometheus metrics.
+#[utoipa::path(get, path = "/metrics", responses((status = 200, content_type = "text/plain")))]
+pub async fn metrics(State(context): Shared) -> impl IntoResponse {
+    let cluster = context.cluster.figures();
+    let now = context.now();
+    let (alarms, members) = (
+        context.alarms(&AccessScope::Everything),
+        context.cluster.members(),
+    );
+    let own = context.cluster.node();
+    let fenced_off = context.cluster.fenced_off().is_some();
+    let reach = context.reach(&members);
+    let (figures, trunks, nodes, cases, calls, registrations) = {
+        let state = context.state.read();
+        let calls = state.calls.values().filter(|call| !call.is_training());
+        let calls = u64::try_from(calls.count()).unwrap_or(u64::MAX);
+        let registrations = view::pbx::registrations_count(&state);
+        (
+            strowger_statistics::live(&state, Of::Queue, now),
+            view::trunk::trunks(&state),
+            view::cluster::nodes_by_state(&state, &reach, fenced_off),
+            state.case_sums.values().cloned().collect::<Vec<_>>(),
+            calls,
+            registrations,
+        )
+    };
+    let tasks = strowger_supervisor::tasks().into_iter();
+    let restarts: Vec<_> = tasks
+        .map(|(name, status)| (name, status.restarts))
+        .collect();
+    let mut body = text(&Readings {
+        figures: &figures,
+        trunks: &trunks,
+        alarms: &alarms,
+        task_restarts: &restarts,
+        nodes: &nodes,
+        leads: cluster.leader == Some(own) && !reach.cut_off,
+        disk_free: context.blobs.store().free_bytes(),
+        cases: &cases,
+        calls,
+        registrations,
+        cluster: &cluster,
+        rtp_ports: context.gauges.rtp_ports_in_use(),
+        ladder_bytes: context.gauges.carried_bytes(),
+        rtp_in_kernel: context.gauges.rtp_in_kernel(),
+        media_load: context.gauges.media_load(),
+        rtp_transcoded: context.gauges.rtp_transcoded(),
+        call_actors: context.gauges.call_actors(),
+        tasks: own_tasks().saturating_add(context.gauges.tasks()),
+        sip_messages: context.gauges.sip_messages(),
+        dropped: &context.gauges.dropped(),
+        refused: &context.gauges.refused(),
+        logins_failed: context.gauges.logins_failed(),
+        banned_sources: context.gauges.banned_sources(),
+        scores: &context.gauges.scores(),
+        one_way_calls: context.gauges.one_way_calls(),
+        phone_files: &context.phone_files.answered(),
+        look_ups: &context
+            .gauges
+            .look_ups()
+            .map_or_else(Vec::new, |own| own.counts()),
+        forbidden: &context.forbidden.list(),
+        event_readers: context.readers.count(),
+        breaches: context.breaches.load(Ordering::Relaxed),
+        // The allocator is built with statistics, so this does not fail.
+        memory: memory::read().unwrap_or_default(),
+    });
+    if let Some(progress) = &*context.continuous_backup.borrow() {
+        crate::metrics::backup_lag(&mut body, progress.lag_ms());
+    }
+    crate::metrics::channels::append(&mut body, &context.state.read(), now);
+    let kind = "text/plain; version=0.0.4; charset=utf-8";
+    ([(header::CONTENT_TYPE, kind)], body)
+}
+
+/// Tasks of the runtime on which requests are answered.
+fn own_tasks() -> u64 {
+    let metrics = tokio::runtime::Handle::current().metrics();
+    u64::try_from(metrics.num_alive_tasks()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,103 @@
+//! Outbound work that is held after a restore: listing, resuming and discarding.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use strowger_api as api;
+use strowger_core::operations::restore_hold::{HeldWork, RestoreHoldChange};
+use strowger_core::state::command::Command;
+use strowger_service::NodeContext;
+use strowger_service::commit::{applied, commit};
+use strowger_service::error::Refused;
+use strowger_service::view::operations::restore_hold::held;
+
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+type Holds = Json<Vec<api::RestoreHold>>;
+
+/// Lists the outbound work that is held since a restore.
+#[utoipa::path(get, path = "/v1/restore-holds", responses((status = 200, body = [api::RestoreHold])))]
+pub async fn list_holds(State(context): Shared) -> Holds {
+    let state = context.state.read();
+    Json(
+        state
+            .meta
+            .restore_hold
+            .work
+            .iter()
+            .map(|work| held(&state, work))
+            .collect(),
+    )
+}
+
+/// Resumes one held item, or `all`, with its backlog. Returns the resumed items.
+#[utoipa::path(post, path = "/v1/restore-holds/{id}/resume", params(("id" = String, Path)),
+    responses((status = 200, body = [api::RestoreHold]), (status = 404, body = api::ErrorBody)))]
+pub async fn resume_hold(State(context): Shared, Path(id): Path<String>) -> Result<Holds, Refused> {
+    let items = select(&context, &id)?;
+    release(&context, &items, RestoreHoldChange::Resume(items.clone())).await
+}
+
+/// Drops the backlog of `callbacks` or `notifications`, and ends its hold. Returns the item.
+#[utoipa::path(post, path = "/v1/restore-holds/{id}/discard", params(("id" = String, Path)),
+    responses((status = 200, body = [api::RestoreHold]), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody)))]
+pub async fn discard_hold(
+    State(context): Shared,
+    Path(id): Path<String>,
+) -> Result<Holds, Refused> {
+    let items = select(&context, &id)?;
+    let change = match id.as_str() {
+        "callbacks" => RestoreHoldChange::DiscardCallbacks,
+        "notifications" => RestoreHoldChange::DiscardNotifications,
+        _ => {
+            let next = "discard `callbacks` or `notifications`; campaigns and accounts can only be resumed";
+            return Err(Refused::bad_request(format!("cannot discard {id}"), next));
+        }
+    };
+    release(&context, &items, change).await
+}
+
+fn select(context: &NodeContext, id: &str) -> Result<Vec<HeldWork>, Refused> {
+    let all = context.state.read().meta.restore_hold.work.clone();
+    let names: Vec<String> = all.iter().map(ToString::to_string).collect();
+    if id != "all" && !names.iter().any(|name| name == id) {
+        return Err(Refused::unknown(
+            "held item",
+            id,
+            names.iter().map(String::as_str),
+        ));
+    }
+    Ok(all
+        .into_iter()
+        .filter(|work| id == "all" || work.to_string() == id)
+        .collect())
+}
+
+async fn release(
+    context: &NodeContext,
+    items: &[HeldWork],
+    change: RestoreHoldChange,
+) -> Result<Holds, Refused> {
+    let released = items
+        .iter()
+        .map(|work| held(&context.state.read(), work))
+        .collect();
+    if !items.is_empty() {
+        commit(
+            context,
+            &Command::RestoreHold(change),
+            limits::COMMIT_DEADLINE,
+        )
+        .await?;
+        applied(context, |state| {
+            !items
+                .iter()
+                .any(|work| state.meta.restore_hold.work.contains(work))
+        })
+        .await;
+    }
+    Ok(Json(released))
+}

@@ -1,0 +1,391 @@
+//! Campaigns: their figures, a trial of their rules, pauses, and lists of people who are to be called.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, Query, State};
+use jiff::tz::TimeZone;
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::call::data::Variables;
+use strowger_core::conversation::read::customers_at;
+use strowger_core::crm::customer::Customer;
+use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::ids::{AgentId, CampaignName, CustomerId};
+use strowger_core::limits::TASKS_PER_COMMAND;
+use strowger_core::outbound::recipient::{APPOINTMENT, EMAIL, TaskData};
+use strowger_core::outbound::task::NewTask;
+use strowger_core::ports::RowsRead;
+use strowger_core::site::Site;
+use strowger_core::state::command::{CrmChange, Reply, TaskBatch, TaskChange, TaskReply};
+use strowger_core::time::TimeMs;
+use strowger_dialplan::phone;
+use strowger_platform::masking::HIDDEN;
+use strowger_service::commit::{applied, unexpected};
+use strowger_service::crm::customers::{desk, filled, propose, reading};
+use strowger_service::error::{Body, Refused};
+use strowger_service::outbound::campaign_rule::{Look, Most, Portion};
+use strowger_service::security::principal::{Bearer, scope};
+use strowger_service::{NodeContext, view};
+
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// The campaign with this name, if the bearer of the present request sees it.
+pub(crate) fn seen(site: &Site, name: &str) -> Result<CampaignName, Refused> {
+    let own = scope();
+    let campaigns = site.records.campaigns.keys();
+    let campaigns = campaigns.filter(|one| own.sees_campaign(site, one));
+    let campaigns: Vec<&CampaignName> = campaigns.collect();
+    let found = campaigns.iter().find(|one| one.as_str() == name);
+    found.map(|one| (*one).clone()).ok_or_else(|| {
+        let known = campaigns.iter().map(|one| one.as_str());
+        Refused::unknown("campaign", name, known)
+    })
+}
+
+/// Lists campaigns in site file order.
+#[utoipa::path(get, path = "/v1/campaigns", responses((status = 200, body = [api::Campaign])))]
+pub async fn list(State(context): Shared) -> Result<Json<Vec<api::Campaign>>, Refused> {
+    let (_, site) = desk(&context)?;
+    let own = scope();
+    let mut all: Vec<_> = site.records.campaigns.iter().collect();
+    all.retain(|(name, _)| own.sees_campaign(&site, name));
+    all.sort_by_key(|(_, spec)| spec.place);
+    let shown: Vec<api::Campaign> = {
+        let state = context.state.read();
+        let shown = all
+            .into_iter()
+            .map(|one| view::outbound::tasks::campaign(&state, &site, one));
+        shown.collect()
+    };
+    told(&context, shown).await.map(Json)
+}
+
+/// Campaigns with those tasks apart whose time is still to come: stored rows say which.
+async fn told(
+    context: &NodeContext,
+    mut campaigns: Vec<api::Campaign>,
+) -> Result<Vec<api::Campaign>, Refused> {
+    let ((tenant, _), now) = (desk(context)?, context.now());
+    let counting = reading(context, move |rows| {
+        for campaign in &mut campaigns {
+            view::outbound::tasks::take_later_out(rows, (&tenant, now), campaign);
+        }
+        campaigns
+    });
+    counting.await
+}
+
+/// Returns a campaign.
+#[utoipa::path(get, path = "/v1/campaigns/{name}", params(("name" = String, Path)),
+    responses((status = 200, body = api::Campaign), (status = 404, body = api::ErrorBody)))]
+pub async fn show(
+    State(context): Shared,
+    Path(name): Path<String>,
+) -> Result<Json<api::Campaign>, Refused> {
+    shown(&context, &name).await
+}
+
+async fn shown(context: &NodeContext, name: &str) -> Result<Json<api::Campaign>, Refused> {
+    let (_, site) = desk(context)?;
+    let name = seen(&site, name)?;
+    let spec = site.campaign(&name);
+    let spec = spec.ok_or_else(|| Refused::not_found(format!("campaign {name}")))?;
+    let shown = {
+        let state = context.state.read();
+        view::outbound::tasks::campaign(&state, &site, (&name, spec))
+    };
+    let told = told(context, vec![shown]).await?.pop();
+    told.map(Json)
+        .ok_or_else(|| Refused::not_found(format!("campaign {name}")))
+}
+
+/// Pagination of a campaign preview.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Trial {
+    /// Cursor: `next` from the previous page.
+    after: Option<String>,
+    /// Number of customers to return, at most 100.
+    limit: Option<usize>,
+}
+
+/// Previews which customers a campaign's rule matches, and why. Creates no tasks.
+#[utoipa::path(get, path = "/v1/campaigns/{name}/try", params(("name" = String, Path), Trial),
+    responses((status = 200, body = api::CampaignTrial), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody)))]
+pub async fn trial(
+    State(context): Shared,
+    Path(name): Path<String>,
+    Query(trial): Query<Trial>,
+) -> Result<Json<api::CampaignTrial>, Refused> {
+    let (_, site) = desk(&context)?;
+    let name = seen(&site, &name)?;
+    let (now, mask) = (context.now(), Bearer::present()?.mask);
+    let after = filled(trial.after).map(|text| customer_at(&text));
+    let after = after.transpose()?;
+    let limit = trial.limit.unwrap_or(limits::CUSTOMERS_NAMED);
+    let limit = limit.min(limits::CUSTOMERS_NAMED);
+    let looking = reading(&context, move |rows| {
+        let look = Look::new(&site, &name, now)?;
+        let most = Most {
+            customers: limits::CUSTOMERS_TRIED,
+            tasks: usize::MAX,
+            time: limits::CUSTOMERS_TRY_TIME,
+            named: limit,
+            is_trial: true,
+        };
+        Some(look.portion(rows, after.as_ref(), &most))
+    });
+    let portion = looking.await?.ok_or_else(|| {
+        let next =
+            "add `when` to it in the site file, or import a call list with `strowger task import`";
+        Refused::bad_request("the campaign has no selection rule", next)
+    })?;
+    Ok(Json(tried(&portion, mask.hides_names())))
+}
+
+/// The customer after whom a trial goes on. The place is written in such a way that it never looks like a telephone
+/// number, which some are not shown.
+fn customer_at(text: &str) -> Result<CustomerId, Refused> {
+    let id = hex::decode(text).ok();
+    let id = id.and_then(|id| String::from_utf8(id).ok());
+    id.map(CustomerId::from).ok_or_else(|| {
+        let next = "use `next` from the previous page";
+        Refused::bad_request("invalid `after` cursor", next)
+    })
+}
+
+fn tried(portion: &Portion, hides_names: bool) -> api::CampaignTrial {
+    let people = portion.found.iter().map(view::outbound::tasks::candidate);
+    let people = people.map(|mut person| {
+        if hides_names {
+            // The reasons have values of the customer.
+            person.name = HIDDEN.to_owned();
+            person.why.clear();
+        }
+        person
+    });
+    let next = portion.after.as_ref().filter(|_| !portion.is_last);
+    api::CampaignTrial {
+        customers: portion.looked_at,
+        found: portion.about,
+        callable: portion.callable,
+        people: people.collect(),
+        next: next.map(|id| hex::encode(id.as_str())),
+    }
+}
+
+/// Pauses a campaign. Calls in progress continue.
+#[utoipa::path(post, path = "/v1/campaigns/{name}/pause", params(("name" = String, Path)),
+    responses((status = 200, body = api::Campaign), (status = 404, body = api::ErrorBody)))]
+pub async fn pause(
+    State(context): Shared,
+    Path(name): Path<String>,
+) -> Result<Json<api::Campaign>, Refused> {
+    turn(&context, &name, true).await
+}
+
+/// Resumes a paused campaign.
+#[utoipa::path(post, path = "/v1/campaigns/{name}/resume", params(("name" = String, Path)),
+    responses((status = 200, body = api::Campaign), (status = 404, body = api::ErrorBody)))]
+pub async fn resume(
+    State(context): Shared,
+    Path(name): Path<String>,
+) -> Result<Json<api::Campaign>, Refused> {
+    turn(&context, &name, false).await
+}
+
+async fn turn(context: &NodeContext, name: &str, on: bool) -> Result<Json<api::Campaign>, Refused> {
+    let (tenant, site) = desk(context)?;
+    let campaign = seen(&site, name)?;
+    let key = (tenant, campaign.clone());
+    let change = TaskChange::Pause { campaign, on };
+    propose(context, None, CrmChange::Task(change)).await?;
+    applied(context, |state| {
+        let row = state.campaigns.get(&key);
+        row.is_some_and(|row| row.is_paused) == on
+    })
+    .await;
+    shown(context, name).await
+}
+
+/// Imports rows into a campaign's call list.
+#[utoipa::path(post, path = "/v1/campaigns/{name}/import", params(("name" = String, Path)),
+    request_body = api::TaskUpload,
+    responses((status = 200, body = api::TasksTaken), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
+pub async fn import(
+    State(context): Shared,
+    Path(name): Path<String>,
+    Body(upload): Body<api::TaskUpload>,
+) -> Result<Json<api::TasksTaken>, Refused> {
+    let (_, site) = desk(&context)?;
+    let campaign = seen(&site, &name)?;
+    if upload.rows.len() > limits::PAGE_MAX {
+        let next = "send at most 1,000 rows per request";
+        return Err(Refused::bad_request("too many rows", next));
+    }
+    let own = campaign.clone();
+    let read = reading(&context, move |rows| {
+        let lines = upload.rows.into_iter();
+        let read = lines.map(|line| (line.line, wish_of(rows, &site, &own, line)));
+        read.collect::<Vec<_>>()
+    });
+    let mut taken = api::TasksTaken::default();
+    let mut wishes = Vec::new();
+    for (line, wish) in read.await? {
+        match wish {
+            Ok(wish) => wishes.push((line, wish)),
+            Err(reason) => taken.rejects.push(api::CustomerReject { line, reason }),
+        }
+    }
+    for part in wishes.chunks(TASKS_PER_COMMAND) {
+        let batch = TaskBatch {
+            campaign: campaign.clone(),
+            tasks: part.iter().map(|(_, wish)| wish.clone()).collect(),
+            round: None,
+        };
+        let change = CrmChange::Task(TaskChange::List(batch));
+        let reply = propose(&context, None, change).await?;
+        let Reply::Task(TaskReply::Listed {
+            made,
+            known,
+            refused,
+        }) = reply
+        else {
+            return Err(unexpected(&reply));
+        };
+        (taken.made, taken.known) = (taken.made + made, taken.known + known);
+        let rejects = refused.into_iter().filter_map(|(place, reason)| {
+            let (line, _) = part.get(usize::try_from(place).ok()?)?;
+            Some(api::CustomerReject {
+                line: *line,
+                reason: strowger_api::reword(&reason),
+            })
+        });
+        taken.rejects.extend(rejects);
+    }
+    taken.rejects.sort_by_key(|reject| reject.line);
+    Ok(Json(taken))
+}
+
+/// The wish for a task in a row of a file, or of a request.
+///
+/// # Errors
+/// The fault, in words.
+pub(crate) fn wish_of(
+    rows: &dyn RowsRead,
+    site: &Site,
+    campaign: &CampaignName,
+    line: api::TaskLine,
+) -> Result<NewTask, String> {
+    let told = |text: &str| text.chars().take(40).collect::<String>();
+    let number = filled(line.number).map(|text| phone::parse(&site.numbering, &text));
+    let number = number.transpose()?;
+    let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
+    let due = filled(line.due).map(|text| {
+        let due: Option<TimeMs> = strowger_statistics::moment(&text, &zone);
+        due.ok_or_else(|| format!("invalid time \"{}\"", told(&text)))
+    });
+    let customer = filled(line.customer).map(CustomerId::from);
+    let id = filled(line.id).map(CustomerId::from).filter(|id| {
+        let owner = read_customer(rows, &site.tenant, id);
+        owner
+            .zip(number)
+            .is_some_and(|(owner, number)| owner.profile.numbers.contains(&number))
+    });
+    let data = task_data(line.data, &zone)?;
+    let known = || {
+        let found = match number {
+            Some(number) => customers_with(rows, &site.tenant, number),
+            None => customers_at(rows, &site.tenant, data.values.get(EMAIL)?),
+        };
+        only_customer(site, campaign, found)
+    };
+    let task = NewTask {
+        campaign: campaign.clone(),
+        customer: customer.or(id).or_else(known),
+        number,
+        due: due.transpose()?,
+        case: None,
+        agent: filled(line.agent).map(AgentId::from),
+        why: filled(line.why).unwrap_or_default(),
+        data,
+    };
+    if let Some(spec) = site.campaign(campaign) {
+        spec.content.check_recipient(
+            rows,
+            &site.tenant,
+            &task,
+            strowger_platform::alarms::wall(),
+        )?;
+    }
+    Ok(task)
+}
+
+/// Drops empty values, and normalises the e-mail address and the appointment.
+fn task_data(values: Variables, zone: &TimeZone) -> Result<TaskData, String> {
+    let values = values
+        .into_iter()
+        .filter_map(|(name, value)| Some((name, filled(Some(value))?)));
+    let mut data = TaskData {
+        appointment: None,
+        values: values.collect(),
+    };
+    if let Some(address) = data.values.get_mut(EMAIL) {
+        *address = address.trim().to_lowercase();
+    }
+    if let Some(text) = data.values.get_mut(APPOINTMENT) {
+        data.appointment = strowger_statistics::moment(text, zone).filter(|_| text.contains(':'));
+        let local = text
+            .parse::<jiff::civil::DateTime>()
+            .or_else(|_| text.parse().map(|utc| zone.to_datetime(utc)));
+        let local = local.ok().filter(|_| data.appointment.is_some());
+        let local = local.ok_or_else(|| {
+            format!(
+                "invalid appointment \"{text:.40}\": use a date and time such as 2027-03-01 09:30"
+            )
+        })?;
+        *text = local.strftime("%Y-%m-%d %H:%M").to_string();
+    }
+    Ok(data)
+}
+
+/// The customer among these, if there is only one for the client company of the campaign.
+fn only_customer(
+    site: &Site,
+    campaign: &CampaignName,
+    mut found: Vec<Customer>,
+) -> Option<CustomerId> {
+    let spec = site.campaign(campaign);
+    let client = spec.and_then(|spec| site.client_of_campaign(spec));
+    found.retain(|one| one.is_known_to(client));
+    let [only] = found.as_slice() else {
+        return None;
+    };
+    Some(only.profile.id.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::site::Shows;
+
+    use super::*;
+    use strowger_platform::masking::Mask;
+
+    #[test]
+    fn a_trial_goes_on_for_those_who_see_no_numbers() {
+        let portion = Portion {
+            after: Some("K10002345".into()),
+            ..Portion::default()
+        };
+        let next = tried(&portion, false).next.expect("customers follow");
+        let answer = format!("{{\"next\":\"{next}\"}}");
+        let mask = Mask::new(Shows::LastFour, None);
+        assert_eq!(mask.json(answer.clone()), answer);
+        assert_eq!(customer_at(&next).ok(), portion.after);
+        assert!(customer_at("K1").is_err());
+    }
+}

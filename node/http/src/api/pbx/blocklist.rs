@@ -1,0 +1,181 @@
+//! The caller blocklist.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use serde_json::{Value, json};
+use strowger_api as api;
+use strowger_core::pbx::blocklist::{ANONYMOUS, BlockRow};
+use strowger_core::site::Site;
+use strowger_core::state::command::Command;
+use strowger_dialplan::numbering;
+use strowger_platform::fault::{Fault, code};
+use strowger_service::NodeContext;
+use strowger_service::commit::{WORDS_MAX, applied, commit};
+use strowger_service::error::{Body, Refused};
+use strowger_service::security::principal::{Bearer, about};
+use strowger_service::view::pbx::blocklist::blocked_caller;
+
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// Caller patterns in one request, so that its log entry does not delay calls.
+const PATTERNS_MAX: usize = 1_000;
+
+/// Lists blocked callers.
+#[utoipa::path(get, path = "/v1/blocklist", responses((status = 200, body = [api::BlockedCaller])))]
+pub async fn list(State(context): Shared) -> Json<Vec<api::BlockedCaller>> {
+    Json(
+        context
+            .state
+            .read()
+            .blocklist
+            .values()
+            .map(blocked_caller)
+            .collect(),
+    )
+}
+
+/// Blocks callers: all of them, or none. Returns their entries.
+#[utoipa::path(post, path = "/v1/blocklist", request_body = api::NewBlock,
+    responses((status = 200, body = [api::BlockedCaller]), (status = 400, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
+pub async fn add(
+    State(context): Shared,
+    Body(new): Body<api::NewBlock>,
+) -> Result<Json<Vec<api::BlockedCaller>>, Refused> {
+    let site = level_2_site(&context, "the blocklist")?;
+    let patterns = Vec::from_iter(patterns(&site, &new.callers)?);
+    if patterns.is_empty() {
+        return Err(Refused::bad_request(
+            "`callers` is empty",
+            "give at least one caller",
+        ));
+    }
+    if new
+        .reason
+        .as_ref()
+        .is_some_and(|text| text.chars().count() > WORDS_MAX || text.contains(char::is_control))
+    {
+        return Err(Refused::bad_request(
+            "invalid reason",
+            &format!("use one line of at most {WORDS_MAX} characters"),
+        ));
+    }
+    about(&patterns.join(" "));
+    let (added_by, added_at) = (Bearer::present()?.name, context.now());
+    let keys: Vec<_> = patterns
+        .iter()
+        .map(|pattern| BlockRow::key_of(&site.tenant, pattern))
+        .collect();
+    let entry = |pattern| BlockRow {
+        tenant: site.tenant.clone(),
+        pattern,
+        reason: new.reason.clone(),
+        added_by: added_by.clone(),
+        added_at,
+        calls: 0,
+    };
+    let entries: Vec<BlockRow> = patterns.into_iter().map(entry).collect();
+    commit(
+        &context,
+        &Command::Block(entries.clone()),
+        limits::COMMIT_DEADLINE,
+    )
+    .await?;
+    applied(&context, |state| {
+        keys.iter().all(|key| {
+            state
+                .blocklist
+                .get(key)
+                .is_some_and(|row| row.added_at == added_at)
+        })
+    })
+    .await;
+    let state = context.state.read();
+    let stored = keys
+        .iter()
+        .zip(&entries)
+        .map(|(key, entry)| state.blocklist.get(key).unwrap_or(entry));
+    Ok(Json(stored.map(blocked_caller).collect()))
+}
+
+/// Unblocks a number, a prefix or `anonymous`.
+#[utoipa::path(delete, path = "/v1/blocklist/{caller}", params(("caller" = String, Path)),
+    responses((status = 200), (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody)))]
+pub async fn remove(
+    State(context): Shared,
+    Path(caller): Path<String>,
+) -> Result<Json<Value>, Refused> {
+    let site = level_2_site(&context, "the blocklist")?;
+    // The site's numbering may have changed since the entry was added.
+    let is_listed = context
+        .state
+        .read()
+        .blocklist
+        .contains_key(&BlockRow::key_of(&site.tenant, &caller));
+    let caller = if is_listed {
+        caller
+    } else {
+        pattern(&site, &caller)?
+    };
+    let key = BlockRow::key_of(&site.tenant, &caller);
+    commit(
+        &context,
+        &Command::Unblock(site.tenant.clone(), caller),
+        limits::COMMIT_DEADLINE,
+    )
+    .await?;
+    applied(&context, |state| !state.blocklist.contains_key(&key)).await;
+    Ok(Json(json!({ "caller": key.1 })))
+}
+
+/// The active site, for a feature that needs feature level 2.
+pub(crate) fn level_2_site(context: &NodeContext, feature: &str) -> Result<Arc<Site>, Refused> {
+    let state = context.state.read();
+    if !state.has_level(2) {
+        let what = format!("{feature} requires feature level 2, which is not active yet");
+        return Err(Refused(Fault::new(
+            code::REFUSED,
+            what,
+            "upgrade all nodes first",
+        )));
+    }
+    let site = state.sites.values().next().map(|row| Arc::clone(&row.site));
+    site.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))
+}
+
+/// Normalises caller patterns.
+pub(crate) fn patterns(site: &Site, texts: &[String]) -> Result<BTreeSet<String>, Refused> {
+    if texts.len() > PATTERNS_MAX {
+        return Err(Refused::bad_request(
+            format!("too many callers ({})", texts.len()),
+            &format!("give at most {PATTERNS_MAX} at a time"),
+        ));
+    }
+    texts.iter().map(|text| pattern(site, text)).collect()
+}
+
+fn pattern(site: &Site, text: &str) -> Result<String, Refused> {
+    let text = text.trim();
+    if text.eq_ignore_ascii_case(ANONYMOUS) {
+        return Ok(ANONYMOUS.to_owned());
+    }
+    let pattern = match text.strip_suffix('*') {
+        Some(prefix) => numbering::plain(prefix).map(|digits| site.whole_number(&digits) + "*"),
+        None => numbering::e164(&site.numbering, text)
+            .map(|number| number.to_string())
+            .or_else(|| numbering::plain(text)),
+    };
+    pattern
+        .filter(|pattern| pattern.bytes().any(|byte| byte.is_ascii_digit()))
+        .ok_or_else(|| {
+            let what = format!("invalid caller \"{}\"", strowger_table::cell::excerpt(text));
+            Refused::bad_request(
+                what,
+                "use a number, a prefix such as '+49900*', or anonymous",
+            )
+        })
+}

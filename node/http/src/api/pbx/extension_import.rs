@@ -1,0 +1,141 @@
+//! Imports of extensions: validated with line numbers, sealed and put in force.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::body::Bytes;
+use axum::extract::rejection::BytesRejection;
+use axum::extract::{Query, State};
+use axum::http::{HeaderMap, header};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use strowger_api as api;
+use strowger_service::NodeContext;
+use strowger_service::commit::defect;
+use strowger_service::error::Refused;
+use strowger_site::SiteRead;
+use strowger_site::import::import as merged;
+use strowger_site::sheet::Sheet;
+
+use crate::api::site::versions::{apply, plan, sealed, unsent};
+
+/// The options of an import whose body is CSV. A JSON body has its own.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Wish {
+    file: Option<String>,
+    replace: bool,
+    dry_run: bool,
+}
+
+/// Imports extensions with existing passwords into the active site configuration, or updates them.
+///
+/// Accepts JSON, or raw `text/csv` with `file`, `replace` and `dry_run` as query parameters.
+#[utoipa::path(post, path = "/v1/extensions/import", request_body = api::ExtensionImport,
+    responses((status = 200, body = api::ExtensionsImported), (status = 404, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody),
+        (status = 503, body = api::ErrorBody)))]
+pub async fn import(
+    State(context): State<Arc<NodeContext>>,
+    Query(wish): Query<Wish>,
+    headers: HeaderMap,
+    body: Result<Bytes, BytesRejection>,
+) -> Result<Json<api::ExtensionsImported>, Refused> {
+    let body = body.map_err(|error| {
+        Refused::bad_request(error.body_text(), "import fewer extensions per request")
+    })?;
+    let wanted = wanted(&headers, wish, &body)?;
+    let row = context.state.read().sites.values().next().cloned();
+    let row =
+        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    let (site, text) = (Arc::clone(&row.site), row.text.clone());
+    let (dry_run, list_rejected) = (wanted.dry_run, wanted.list_rejected);
+    let reading = tokio::task::spawn_blocking(move || {
+        let sheet = Sheet {
+            file: &wanted.file,
+            bytes: wanted.text.as_bytes(),
+            lines: &wanted.lines,
+        };
+        merged(&site, &text, sheet, wanted.replace)
+    });
+    let mut result = api::ExtensionsImported {
+        version: row.version,
+        dry_run,
+        ..Default::default()
+    };
+    let mut made = match reading.await.map_err(|error| defect(&error))? {
+        Ok(made) => made,
+        Err(invalid) if list_rejected && !invalid.rows.is_empty() => {
+            (result.dry_run, result.rejected) = (true, invalid.rows);
+            return Ok(Json(result));
+        }
+        Err(invalid) => return Err(Refused(*invalid.fault)),
+    };
+    let rows = made.passwords.len() + made.passwordless.len();
+    let read = SiteRead {
+        ineffective: Vec::new(),
+        newest_key: None,
+        site: made.site,
+        text: row.text.clone(),
+        passwords: made.passwords,
+        accounts: std::collections::BTreeMap::new(),
+        look_ups: std::collections::BTreeMap::new(),
+        webhooks: std::collections::BTreeMap::new(),
+        generated: made.passwordless,
+        blobs: std::collections::BTreeMap::new(),
+    };
+    let (secrets, generated) = sealed(&context, &read);
+    made.changed.extend(secrets.iter().map(|one| one.0.clone()));
+    let updated = made.changed.difference(&made.added).count();
+    let count = |length: usize| u64::try_from(length).unwrap_or(u64::MAX);
+    (result.added, result.removed) = (count(made.added.len()), count(made.removed.len()));
+    result.updated = count(updated);
+    result.unchanged = count(rows.saturating_sub(made.added.len() + updated));
+    result.warnings = made.warnings;
+    result.warnings.extend(unsent(&context, &read.site));
+    if !dry_run && (!secrets.is_empty() || read.site != *row.site) {
+        let plan = plan(&context, &read.site, row.version);
+        let Json(change) = apply(&context, plan, read.site, read.text, secrets, generated).await?;
+        (result.version, result.generated) = (change.version, change.generated);
+    }
+    Ok(Json(result))
+}
+
+/// The import, from either kind of body.
+fn wanted(headers: &HeaderMap, wish: Wish, body: &[u8]) -> Result<api::ExtensionImport, Refused> {
+    match as_csv(headers, body)? {
+        Some(text) => Ok(api::ExtensionImport {
+            file: wish.file.unwrap_or_else(|| "extensions.csv".to_owned()),
+            text: text.to_owned(),
+            replace: wish.replace,
+            dry_run: wish.dry_run,
+            ..Default::default()
+        }),
+        None => from_json(body),
+    }
+}
+
+/// The text of a body that is a table in CSV; `None` if it is JSON.
+pub(crate) fn as_csv<'b>(headers: &HeaderMap, body: &'b [u8]) -> Result<Option<&'b str>, Refused> {
+    let kind = headers
+        .get(header::CONTENT_TYPE)
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default();
+    let kind = kind.split(';').next().unwrap_or_default().trim();
+    if kind.eq_ignore_ascii_case("text/csv") {
+        let text = std::str::from_utf8(body)
+            .map_err(|error| Refused::bad_request(error.to_string(), "send UTF-8"))?;
+        return Ok(Some(text));
+    }
+    if !kind.eq_ignore_ascii_case("application/json") {
+        let next = "send it with Content-Type: application/json or text/csv";
+        return Err(Refused::bad_request("unsupported content type", next));
+    }
+    Ok(None)
+}
+
+/// The object in a JSON body.
+pub(crate) fn from_json<T: DeserializeOwned>(body: &[u8]) -> Result<T, Refused> {
+    serde_json::from_slice(body)
+        .map_err(|error| Refused::bad_request(error.to_string(), "see /v1/openapi.json"))
+}

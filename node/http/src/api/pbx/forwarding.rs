@@ -1,0 +1,71 @@
+//! Numbers that commands name: written as people write them, and meant as if the extension
+//! concerned dialled them.
+
+use std::sync::Arc;
+
+use strowger_api::Action;
+use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
+use strowger_dialplan::directory::Directory;
+use strowger_dialplan::numbering::Subscriber;
+use strowger_service::{NodeContext, tenant};
+
+/// The same command, with its numbers as the site writes them. Takes some time with a large site.
+pub async fn dialled(context: &NodeContext, mut action: Action) -> Action {
+    let Action::ExtensionForward {
+        always,
+        busy,
+        no_answer,
+        unreachable,
+        ..
+    } = &mut action
+    else {
+        return action;
+    };
+    let mut numbers = [always, busy, no_answer, unreachable];
+    let given: Vec<String> = numbers.iter().filter_map(|one| (**one).clone()).collect();
+    let mut found = as_written(context, given).await.into_iter();
+    for number in numbers.iter_mut().filter(|one| one.is_some()) {
+        **number = found.next();
+    }
+    action
+}
+
+/// Numbers as the site writes them; without a site as they are.
+pub(crate) async fn as_written(context: &NodeContext, numbers: Vec<String>) -> Vec<String> {
+    let site = {
+        let state = context.state.read();
+        let tenant = tenant(&state);
+        tenant.and_then(|tenant| state.site(&tenant).map(Arc::clone))
+    };
+    let Some(site) = site.filter(|_| numbers.iter().any(|number| !number.is_empty())) else {
+        return numbers;
+    };
+    let given = numbers.clone();
+    let finding = tokio::task::spawn_blocking(move || {
+        let directory = Directory::of(&site);
+        let found = numbers.into_iter().map(|text| {
+            let dialled = Subscriber {
+                text,
+                in_context: None,
+            };
+            directory.find(&site, &dialled)
+        });
+        found.collect()
+    });
+    finding.await.unwrap_or(given)
+}
+
+/// The change that a command asks for. The numbers are in the order of [`ForwardWhen::ALL`]; an
+/// empty one ends the forward.
+pub fn wish(anew: bool, to: [Option<String>; 4], no_answer_s: Option<u64>) -> ForwardWish {
+    let changes = ForwardWhen::ALL.into_iter().zip(to);
+    let changes = changes.filter_map(|(when, to)| {
+        let to = Some(to?).filter(|to| !to.is_empty());
+        Some(ForwardChange { when, to })
+    });
+    ForwardWish {
+        anew,
+        changes: changes.collect(),
+        no_answer_ms: no_answer_s.map(|seconds| seconds.saturating_mul(1_000)),
+    }
+}

@@ -1,0 +1,241 @@
+//! Phones that set themselves up: added, listed, removed, and allowed to fetch their password again.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::body::Bytes;
+use axum::extract::rejection::BytesRejection;
+use axum::extract::{Path, Query, State};
+use axum::http::HeaderMap;
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::ids::Mac;
+use strowger_core::pbx::provisioning::{PhoneRow, PhoneSpec};
+use strowger_core::site::Site;
+use strowger_core::state::command::{Command, Reply};
+use strowger_service::NodeContext;
+use strowger_service::commit::{applied, commit, unexpected};
+use strowger_service::error::{Body, Refused};
+use strowger_service::security::principal;
+use strowger_site::phones::{Ports, models, table};
+use strowger_site::sheet::Sheet;
+
+use super::extension_import::{as_csv, from_json};
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// The options of an import whose body is CSV. A JSON body has its own.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Wish {
+    file: Option<String>,
+    dry_run: bool,
+}
+
+/// Lists provisioned phones.
+#[utoipa::path(get, path = "/v1/phones", responses((status = 200, body = [api::Phone])))]
+pub async fn list(State(context): Shared) -> Json<Vec<api::Phone>> {
+    let ports = context.phone_files.ports();
+    let state = context.state.read();
+    let phones = state.phones.values();
+    let site = |row: &PhoneRow| state.site(&row.spec.tenant).map(|site| &**site);
+    Json(phones.map(|row| shown(row, site(row), ports)).collect())
+}
+
+/// Returns a provisioned phone.
+#[utoipa::path(get, path = "/v1/phones/{mac}", params(("mac" = String, Path)),
+    responses((status = 200, body = api::Phone), (status = 404, body = api::ErrorBody)))]
+pub async fn show(
+    State(context): Shared,
+    Path(mac): Path<String>,
+) -> Result<Json<api::Phone>, Refused> {
+    present(&context, mac_of(&mac)?)
+}
+
+/// Adds a phone for provisioning. It can fetch its configuration and password from any node.
+#[utoipa::path(post, path = "/v1/phones", request_body = api::PhoneWish,
+    responses((status = 200, body = api::Phone), (status = 400, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
+pub async fn add(
+    State(context): Shared,
+    Body(wish): Body<api::PhoneWish>,
+) -> Result<Json<api::Phone>, Refused> {
+    let site = site(&context)?;
+    let spec = table::read_wish(&site, wish);
+    let spec = spec.map_err(|(what, next)| Refused::bad_request(what, &next))?;
+    let mac = spec.mac;
+    principal::about(&mac.to_string());
+    put(&context, vec![spec], false).await?;
+    applied(&context, |state| state.phones.contains_key(&mac)).await;
+    present(&context, mac)
+}
+
+/// Adds or updates provisioned phones in one atomic import.
+///
+/// Accepts JSON, or raw `text/csv` with `file` and `dry_run` as query parameters.
+#[utoipa::path(post, path = "/v1/phones/import", request_body = api::PhoneImport,
+    responses((status = 200, body = api::PhonesImported), (status = 409, body = api::ErrorBody),
+        (status = 422, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
+pub async fn import(
+    State(context): Shared,
+    Query(wish): Query<Wish>,
+    headers: HeaderMap,
+    body: Result<Bytes, BytesRejection>,
+) -> Result<Json<api::PhonesImported>, Refused> {
+    let body = body.map_err(|error| {
+        Refused::bad_request(error.body_text(), "import fewer phones per request")
+    })?;
+    let wanted = match as_csv(&headers, &body)? {
+        Some(text) => api::PhoneImport {
+            file: wish.file.unwrap_or_default(),
+            text: text.to_owned(),
+            dry_run: wish.dry_run,
+            ..Default::default()
+        },
+        None => from_json(&body)?,
+    };
+    let site = site(&context)?;
+    let file = match wanted.file.as_str() {
+        "" => "phones.csv",
+        file => file,
+    };
+    let sheet = Sheet {
+        file,
+        bytes: wanted.text.as_bytes(),
+        lines: &wanted.lines,
+    };
+    let (phones, warnings) = match table::read_table(&site, sheet) {
+        Ok(read) => read,
+        Err(invalid) if wanted.list_rejected && !invalid.rows.is_empty() => {
+            return Ok(Json(api::PhonesImported {
+                dry_run: true,
+                rejected: invalid.rows,
+                ..Default::default()
+            }));
+        }
+        Err(invalid) => return Err(Refused(*invalid.fault)),
+    };
+    let known = |phone: &PhoneSpec| {
+        let state = context.state.read();
+        let row = state.phones.get(&phone.mac);
+        row.map(|row| row.spec == *phone)
+    };
+    let known: Vec<Option<bool>> = phones.iter().map(known).collect();
+    let count = |wanted| {
+        let count = known.iter().filter(|one| **one == wanted).count();
+        u64::try_from(count).unwrap_or(u64::MAX)
+    };
+    let (mut added, mut changed) = (count(None), count(Some(false)));
+    let all = added + changed + count(Some(true));
+    let url = phones.first().and_then(|phone| {
+        // The phones may be of several makers.
+        strowger_site::phones::url(&site, phone.mac, None, context.phone_files.ports())
+    });
+    if !wanted.dry_run && !phones.is_empty() {
+        (added, changed) = put(&context, phones, true).await?;
+    }
+    Ok(Json(api::PhonesImported {
+        dry_run: wanted.dry_run,
+        added,
+        changed,
+        unchanged: all.saturating_sub(added + changed),
+        url,
+        rejected: Vec::new(),
+        warnings,
+    }))
+}
+
+/// Allows a phone to fetch a password again, for example after a factory reset.
+#[utoipa::path(post, path = "/v1/phones/{mac}/renew", params(("mac" = String, Path)),
+    responses((status = 200, body = api::Phone), (status = 404, body = api::ErrorBody),
+        (status = 503, body = api::ErrorBody)))]
+pub async fn renew(
+    State(context): Shared,
+    Path(mac): Path<String>,
+) -> Result<Json<api::Phone>, Refused> {
+    let phone = mac_of(&mac)?;
+    let command = Command::PhoneRenew { phone };
+    commit(&context, &command, limits::COMMIT_DEADLINE).await?;
+    let is_due = |state: &strowger_core::state::State| {
+        let row = state.phones.get(&phone);
+        row.is_some_and(|row| row.is_due)
+    };
+    applied(&context, is_due).await;
+    present(&context, phone)
+}
+
+/// Removes a phone and revokes its SIP credentials, so it can no longer register.
+#[utoipa::path(delete, path = "/v1/phones/{mac}", params(("mac" = String, Path)),
+    responses((status = 200), (status = 404, body = api::ErrorBody),
+        (status = 503, body = api::ErrorBody)))]
+pub async fn remove(
+    State(context): Shared,
+    Path(mac): Path<String>,
+) -> Result<Json<serde_json::Value>, Refused> {
+    let phone = mac_of(&mac)?;
+    let command = Command::PhoneRemove { phone };
+    commit(&context, &command, limits::COMMIT_DEADLINE).await?;
+    applied(&context, |state| !state.phones.contains_key(&phone)).await;
+    Ok(Json(serde_json::json!({ "mac": phone.to_string() })))
+}
+
+fn mac_of(text: &str) -> Result<Mac, Refused> {
+    let mac = text.parse::<Mac>();
+    mac.map_err(|error| Refused::bad_request(error.to_string(), "see `strowger phone list`"))
+}
+
+fn site(context: &NodeContext) -> Result<Arc<Site>, Refused> {
+    let state = context.state.read();
+    let row = state.sites.values().next();
+    let row =
+        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    Ok(Arc::clone(&row.site))
+}
+
+/// Commits phones; how many were added and changed.
+async fn put(
+    context: &NodeContext,
+    phones: Vec<PhoneSpec>,
+    replace: bool,
+) -> Result<(u64, u64), Refused> {
+    let command = Command::PhonesAdd { phones, replace };
+    match commit(context, &command, limits::COMMIT_DEADLINE).await? {
+        Reply::Phones { added, changed } => Ok((added, changed)),
+        other => Err(unexpected(&other)),
+    }
+}
+
+fn present(context: &NodeContext, mac: Mac) -> Result<Json<api::Phone>, Refused> {
+    let ports = context.phone_files.ports();
+    let state = context.state.read();
+    let row = state.phones.get(&mac);
+    let row = row.ok_or_else(|| {
+        let known: Vec<String> = state.phones.keys().map(ToString::to_string).collect();
+        Refused::unknown("phone", &mac.to_string(), known.iter().map(String::as_str))
+    })?;
+    let site = state.site(&row.spec.tenant).map(|site| &**site);
+    Ok(Json(shown(row, site, ports)))
+}
+
+fn shown(row: &PhoneRow, site: Option<&Site>, ports: Ports) -> api::Phone {
+    let spec = &row.spec;
+    let url = site.and_then(|site| {
+        let model = models::known(site, &spec.model);
+        strowger_site::phones::url(site, spec.mac, model.as_ref(), ports)
+    });
+    api::Phone {
+        mac: spec.mac.to_string(),
+        extensions: spec.extensions.iter().map(ToString::to_string).collect(),
+        model: spec.model.clone(),
+        label: spec.label.clone(),
+        lamps: spec.lamps.iter().map(ToString::to_string).collect(),
+        auto_answer: spec.auto_answer,
+        password: if row.is_due { "waiting" } else { "fetched" }.to_owned(),
+        fetched_at: row.fetched.map(|fetch| fetch.at.rfc3339()),
+        fetched_from: row.fetched.map(|fetch| fetch.from.to_string()),
+        added_at: row.added_at.rfc3339(),
+        added_by: row.added_by.clone(),
+        url,
+    }
+}

@@ -1,0 +1,99 @@
+//! Tests how a call would be routed.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Query, State};
+use jiff::tz::TimeZone;
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::ids::TrunkName;
+use strowger_core::site::Site;
+use strowger_core::time::TimeMs;
+use strowger_service::NodeContext;
+use strowger_service::error::Refused;
+use strowger_service::view::pbx::route::Trial;
+
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+type One<T> = Result<Json<T>, Refused>;
+
+/// Route test parameters.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Imagined {
+    /// The caller: an extension or an external number.
+    from: String,
+    /// The dialled number.
+    to: String,
+    /// Call time: RFC 3339, or a date or time in the tenant's time zone. Defaults to now.
+    at: Option<String>,
+}
+
+/// The site in force, and the time zone of its tenant.
+pub(crate) fn site_in_force(context: &NodeContext) -> Result<(Arc<Site>, TimeZone), Refused> {
+    let state = context.state.read();
+    let tenant = strowger_service::tenant(&state);
+    let found = tenant.and_then(|tenant| {
+        let site = state.site(&tenant)?;
+        Some((
+            Arc::clone(site),
+            strowger_statistics::zone_of(&state, &tenant),
+        ))
+    });
+    found.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))
+}
+
+/// The time that a request names; now unless it names one.
+pub(crate) fn time_asked(
+    context: &NodeContext,
+    at: Option<&String>,
+    zone: &TimeZone,
+) -> Result<TimeMs, Refused> {
+    let Some(text) = at else {
+        return Ok(context.now());
+    };
+    strowger_statistics::moment(text, zone).ok_or_else(|| {
+        let next = "use a time such as 2026-11-22T09:00 or 2026-11-22T09:00:00Z";
+        Refused::bad_request(format!("invalid time \"{text}\""), next)
+    })
+}
+
+/// Tests how a call would be routed, without placing it.
+#[utoipa::path(get, path = "/v1/route", params(Imagined),
+    responses((status = 200, body = api::RouteTest), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody)))]
+pub async fn route(State(context): Shared, Query(call): Query<Imagined>) -> One<api::RouteTest> {
+    let (site, zone) = site_in_force(&context)?;
+    let is_number = |text: &str| (1..=limits::USER_BYTES_MAX).contains(&text.len());
+    if !is_number(&call.from) || !is_number(&call.to) {
+        let next = "for example, from=1001&to=4008";
+        return Err(Refused::bad_request(
+            "a number is missing or too long",
+            next,
+        ));
+    }
+    let at = time_asked(&context, call.at.as_ref(), &zone)?;
+    let own = Arc::clone(&site);
+    let trial = tokio::task::spawn_blocking(move || Trial::new(&own, &call.from, &call.to, at));
+    let trial = trial
+        .await
+        .map_err(|error| strowger_service::commit::defect(&error))?;
+    let mut way = trial.way(&context.state.read(), &site);
+    let is_emergency = way.leads_to.starts_with("emergency:");
+    if !is_emergency && context.is_cut_off() {
+        way.refused = Some("no quorum: new calls get 503 (SW0605)".to_owned());
+    } else if !is_emergency && !context.state.read().has_room() {
+        way.refused = Some("disks are full: new calls get 503 (SW0126)".to_owned());
+    }
+    for trunk in &mut way.trunks {
+        if context.is_cut_off() {
+            "unknown".clone_into(&mut trunk.state);
+        }
+        let spec = site.trunks.get(&TrunkName::from(trunk.name.as_str()));
+        let destinations = spec.into_iter().flat_map(|spec| &spec.destinations);
+        let addresses = destinations.flat_map(|to| context.gauges.addresses_of(&to.what));
+        trunk.addresses = addresses.collect();
+    }
+    Ok(Json(way))
+}

@@ -1,0 +1,106 @@
+//! The configuration audit: valid settings that a security review should question.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use serde::Serialize;
+use strowger_core::security::access::Role;
+use strowger_core::site::{LimitSpec, Secure, Site, TrunkSpec};
+use strowger_service::NodeContext;
+use strowger_site::range;
+
+/// A risk in the configuration.
+#[derive(Debug, Serialize, utoipa::ToSchema)]
+pub struct AuditFinding {
+    /// The risk.
+    what: String,
+    /// The objects that have it.
+    about: Vec<String>,
+    /// How to remove it.
+    next: String,
+}
+
+/// List security findings in the site configuration and tokens.
+#[utoipa::path(get, path = "/v1/audit/findings", responses((status = 200, body = [AuditFinding])))]
+pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<AuditFinding>> {
+    let site = crate::api::call::cdrs::site(&context);
+    let mut all: Vec<AuditFinding> = site.iter().flat_map(|site| of_site(site)).collect();
+    let state = context.state.read();
+    let tokens = state
+        .tokens
+        .values()
+        .filter(|row| row.spec.role == Role::Admin && row.ends_at.is_none());
+    all.push(finding(
+        "admin tokens never expire",
+        tokens.map(|row| row.label()).collect(),
+        "replace them with expiring tokens",
+    ));
+    all.retain(|one| !one.about.is_empty());
+    Json(all)
+}
+
+fn of_site(site: &Site) -> [AuditFinding; 5] {
+    let trunks = |has_risk: fn(&TrunkSpec) -> bool| -> Vec<String> {
+        site.trunks
+            .iter()
+            .filter(|(_, spec)| has_risk(spec))
+            .map(|(name, _)| name.to_string())
+            .collect()
+    };
+    let extensions = site
+        .extensions
+        .iter()
+        .filter(|(_, spec)| spec.secure != Secure::Required);
+    let webhooks = site
+        .webhooks
+        .iter()
+        .filter(|(_, spec)| spec.url.starts_with("http:"));
+    let encrypt = "set secure = \"required\"";
+    [
+        finding(
+            "trunks have no spending limit",
+            trunks(|spec| is_unlimited(&spec.limits)),
+            "set minutes_per_day or cost_per_day",
+        ),
+        finding(
+            "callers on trunks may dial out",
+            trunks(|spec| spec.may_dial_out),
+            "keep may_dial_out for your own PBXs",
+        ),
+        finding(
+            "trunks allow unencrypted calls",
+            trunks(|spec| spec.secure != Secure::Required),
+            encrypt,
+        ),
+        finding(
+            "extensions allow unencrypted calls",
+            range::folded(extensions.map(|(number, _)| number.as_str())),
+            encrypt,
+        ),
+        finding(
+            "webhooks are unencrypted",
+            webhooks.map(|(name, _)| name.to_string()).collect(),
+            "use an https URL",
+        ),
+    ]
+}
+
+fn is_unlimited(limits: &LimitSpec) -> bool {
+    [
+        limits.minutes_per_day,
+        limits.minutes_per_month,
+        limits.cost_per_day,
+        limits.cost_per_month,
+    ]
+    .iter()
+    .all(Option::is_none)
+}
+
+fn finding(what: &str, about: Vec<String>, next: &str) -> AuditFinding {
+    AuditFinding {
+        what: what.to_owned(),
+        about,
+        next: next.to_owned(),
+    }
+}

@@ -1,0 +1,102 @@
+//! IP addresses that are banned manually or after failed authentication.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{ConnectInfo, Path, State};
+use ipnet::IpNet;
+use strowger_api as api;
+use strowger_core::ids::NodeId;
+use strowger_core::limits::{BAN_BY_HAND_MS, BAN_REASON_BYTES, DAY_MS};
+use strowger_core::security::ban::{BanRow, NewBan, banned_network, source_of};
+use strowger_core::state::command::{Command, Refusal};
+use strowger_service::commit::{applied, commit};
+use strowger_service::error::{Body, Refused};
+use strowger_service::security::principal::about;
+use strowger_service::{NodeContext, view};
+
+use crate::api::listen::Peer;
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// Lists IP addresses banned after failed authentication or account scanning.
+#[utoipa::path(get, path = "/v1/bans", responses((status = 200, body = [api::Ban])))]
+pub async fn bans(State(context): Shared) -> Json<Vec<api::Ban>> {
+    Json(view::security::limits::bans(&context.state.read()))
+}
+
+/// Reads an address or a network.
+fn network_of(source: &str) -> Result<IpNet, Refused> {
+    let address = source.parse::<IpAddr>().map(IpNet::from);
+    address.or_else(|_| source.parse()).map_err(|_| {
+        let what = format!("invalid IP address or network \"{source}\"");
+        Refused::bad_request(what, "use a value such as 198.51.100.7 or 198.51.100.0/24")
+    })
+}
+
+/// Temporarily bans an IP address or network. Phones already registered from it are unaffected.
+#[utoipa::path(post, path = "/v1/bans", request_body = api::NewBan,
+    responses((status = 200, body = api::Banned), (status = 400, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
+pub async fn ban(
+    State(context): Shared,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    Body(wish): Body<api::NewBan>,
+) -> Result<Json<api::Banned>, Refused> {
+    let network = banned_network(network_of(&wish.source)?);
+    about(&network.to_string());
+    let for_s = wish.for_s.unwrap_or(DAY_MS / 1_000);
+    let lasts_ms = for_s.saturating_mul(1_000);
+    if !(1_000..=BAN_BY_HAND_MS).contains(&lasts_ms) {
+        let what = format!("invalid ban duration: {for_s} seconds");
+        return Err(Refused::bad_request(what, "use 1 second to 365 days"));
+    }
+    let reason = wish.reason.unwrap_or_default();
+    if reason.len() > BAN_REASON_BYTES {
+        let next = format!("use at most {BAN_REASON_BYTES} bytes");
+        return Err(Refused::bad_request("the reason is too long", &next));
+    }
+    let own = peer.0.ip().to_canonical();
+    if network.contains(&own) {
+        let what = format!("{own} is your own address");
+        return Err(Refused::by_state(&Refusal::Conflict(what)));
+    }
+    let new = NewBan {
+        network,
+        lasts_ms,
+        reason,
+        node: NodeId(context.cluster.node()),
+    };
+    commit(&context, &Command::BanAdd(new), limits::COMMIT_DEADLINE).await?;
+    let key = (source_of(network.addr()), String::new());
+    applied(&context, |state| state.bans.contains_key(&key)).await;
+    let state = context.state.read();
+    let bindings = state.registrations.values().flat_map(|row| &row.bindings);
+    let phones = bindings.filter(|phone| network.contains(&phone.flow.remote.ip().to_canonical()));
+    Ok(Json(api::Banned {
+        source: state.bans.get(&key).map(BanRow::name).unwrap_or_default(),
+        phones: u64::try_from(phones.count()).unwrap_or(u64::MAX),
+    }))
+}
+
+/// Lifts a ban. The source is banned again if the abuse continues.
+#[utoipa::path(delete, path = "/v1/bans/{source}", params(("source" = String, Path)),
+    responses((status = 200), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
+pub async fn lift(
+    State(context): Shared,
+    Path(source): Path<String>,
+) -> Result<Json<serde_json::Value>, Refused> {
+    let address = network_of(&source)?.network();
+    let command = Command::BanLift { source: address };
+    commit(&context, &command, limits::COMMIT_DEADLINE).await?;
+    let own = source_of(address);
+    let is_free = |state: &strowger_core::state::State| {
+        let mut bans = state.bans.keys();
+        bans.all(|(banned, _)| *banned != own)
+    };
+    applied(&context, is_free).await;
+    Ok(Json(serde_json::json!({ "source": own.to_string() })))
+}

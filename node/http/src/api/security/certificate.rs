@@ -1,0 +1,104 @@
+//! The certificate of the public DNS name, stored as a replicated secret so that every node serves it.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use serde_json::{Value, json};
+use strowger_api as api;
+use strowger_core::ids::Extension;
+use strowger_core::state::command::Command;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::public_certificate::PublicCertificate;
+use strowger_service::commit::{commit, defect, stored};
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, tenant};
+
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+
+const SECRET: &str = "public certificate";
+
+/// Describes the installed certificate. The key is never returned.
+#[utoipa::path(get, path = "/v1/certificate",
+    responses((status = 200, body = api::InstalledCertificate), (status = 404, body = api::ErrorBody)))]
+pub async fn show(State(context): Shared) -> Result<Json<api::InstalledCertificate>, Refused> {
+    Ok(Json(installed(&context).ok_or_else(missing)?.summary))
+}
+
+/// Installs or replaces the certificate for the `[web]` name on all nodes. Connections and calls continue.
+#[utoipa::path(put, path = "/v1/certificate", request_body = api::CertificateUpload,
+    responses((status = 200, body = api::InstalledCertificate), (status = 400, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody)))]
+pub async fn install(
+    State(context): Shared,
+    Json(upload): Json<api::CertificateUpload>,
+) -> Result<Json<api::InstalledCertificate>, Refused> {
+    let Some(web) = crate::api::web::configured(&context) else {
+        let next = "set `name` under [web] in the site file first";
+        return Err(Refused(Fault::new(
+            code::REFUSED,
+            "the site has no public DNS name",
+            next,
+        )));
+    };
+    let invalid = |what: String| {
+        Refused::bad_request(
+            what,
+            "provide a current certificate chain for the [web] name, and its key",
+        )
+    };
+    let certificate = PublicCertificate::parse(&upload).map_err(invalid)?;
+    if let Some(what) = certificate.defect(&web.name, context.now()) {
+        return Err(invalid(what));
+    }
+    let plain = serde_json::to_vec(&upload).map_err(|why| Refused(defect(&why)))?;
+    store(&context, Some(plain)).await?;
+    Ok(Json(certificate.summary))
+}
+
+/// Removes the certificate. Nodes fall back to `[tls]` in their node files, or to the cluster's CA.
+#[utoipa::path(delete, path = "/v1/certificate", responses((status = 200), (status = 404, body = api::ErrorBody)))]
+pub async fn remove(State(context): Shared) -> Result<Json<Value>, Refused> {
+    installed(&context).ok_or_else(missing)?;
+    store(&context, None).await?;
+    Ok(Json(json!({ "removed": true })))
+}
+
+/// The certificate as this node has it.
+pub(crate) fn installed(context: &NodeContext) -> Option<PublicCertificate> {
+    let tenant = tenant(&context.state.read())?;
+    let plain =
+        context
+            .vault
+            .named_secret(&*context.cluster.rows(), &tenant, &Extension::from(SECRET))?;
+    PublicCertificate::parse(&serde_json::from_slice(&plain).ok()?).ok()
+}
+
+fn missing() -> Refused {
+    let next = "install one with `strowger certificate install`";
+    Refused(Fault::new(
+        code::NOT_FOUND,
+        "no certificate is installed",
+        next,
+    ))
+}
+
+async fn store(context: &NodeContext, plain: Option<Vec<u8>>) -> Result<(), Refused> {
+    let tenant = tenant(&context.state.read()).ok_or_else(missing)?;
+    let (name, vault) = (Extension::from(SECRET), Arc::clone(&context.vault));
+    let command = Command::SecretSet {
+        tenant: tenant.clone(),
+        name: name.clone(),
+        sealed: plain
+            .as_ref()
+            .map(|plain| vault.seal_named(&tenant, &name, plain)),
+    };
+    commit(context, &command, limits::COMMIT_DEADLINE).await?;
+    stored(context, move |rows| {
+        (vault.named_secret(rows, &tenant, &name) == plain).then_some(())
+    })
+    .await?;
+    Ok(())
+}

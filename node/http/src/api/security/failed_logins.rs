@@ -1,0 +1,122 @@
+//! Extensions whose phones were refused lately for a wrong password. The events `login.failed` tell of
+//! them, whichever node refused them.
+
+use std::collections::BTreeMap;
+
+use strowger_core::operations::event::{EventRow, Value};
+use strowger_core::ports::{Row, RowsRead, Table};
+use strowger_core::state::decode_row;
+use strowger_core::time::TimeMs;
+use strowger_service::NodeContext;
+
+use crate::api::reverse_scan::Backward;
+use crate::limits;
+
+/// Says of each extension with a wrong password since when and from where, in words. In a busy exchange
+/// it goes back no further than the newest [`limits::LOGIN_PAGES`] pages of events.
+pub async fn refused(context: &NodeContext) -> BTreeMap<String, String> {
+    let (rows, now) = (context.cluster.rows(), context.now());
+    let end = context.cluster.figures().applied + 1;
+    let reading = strowger_supervisor::blocking(move || read(&*rows, end, now));
+    // An account is an extension, or a phone with several.
+    let mut refused = BTreeMap::new();
+    let accounts = reading.await;
+    let state = context.state.read();
+    for (account, words) in accounts {
+        let phone = strowger_platform::phone_login::phone_of(&account);
+        let phone = phone.and_then(|phone| state.phones.get(&phone));
+        let lines = phone.into_iter().flat_map(|row| &row.spec.extensions);
+        refused.extend(lines.map(|line| (line.to_string(), words.clone())));
+        refused.insert(account, words);
+    }
+    refused
+}
+
+/// The last failure of each account, by the events before the entry `end`.
+fn read(rows: &dyn RowsRead, end: u64, now: TimeMs) -> BTreeMap<String, String> {
+    let mut pages = Backward::new(Table::Event, end);
+    let mut found = BTreeMap::new();
+    for _ in 0..limits::LOGIN_PAGES {
+        let page = pages.page(rows);
+        if page.is_empty() {
+            break;
+        }
+        let decoded = |(_, value): &Row| decode_row::<EventRow>(value);
+        let events = page.iter().filter_map(decoded);
+        for event in events {
+            if now.since(event.at) > limits::LOGIN_SHOWN_MS {
+                return found;
+            }
+            if let Some((account, words)) = failure(&event, now) {
+                found.entry(account).or_insert(words);
+            }
+        }
+    }
+    found
+}
+
+/// The account of a failed login, and what happened.
+fn failure(event: &EventRow, now: TimeMs) -> Option<(String, String)> {
+    let text = |name: &str| {
+        let (_, value) = event.fields.iter().find(|(own, _)| own == name)?;
+        match value {
+            Value::Text(text) => Some(text.clone()),
+            Value::Number(_) | Value::Absent => None,
+        }
+    };
+    if event.kind != "login.failed" {
+        return None;
+    }
+    let (account, source) = (text("account")?, text("source")?);
+    let seconds = now.since(event.at) / 1_000;
+    let words = format!("wrong password {seconds} s ago from {source}");
+    Some((account, words))
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::encoding;
+    use strowger_core::operations::event::event_key;
+
+    use super::*;
+
+    struct Events(Vec<Row>);
+
+    impl RowsRead for Events {
+        fn get(&self, _: Table, _: &[u8]) -> Option<Vec<u8>> {
+            None
+        }
+
+        fn scan(&self, _: Table, _: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
+            let rows = self.0.iter();
+            let rows = rows.filter(|(key, _)| after.is_none_or(|after| key.as_slice() > after));
+            rows.take(limit).cloned().collect()
+        }
+    }
+
+    #[test]
+    fn the_last_wrong_password_of_each_account_is_told() {
+        let failed = |index: u64, kind: &str, account: &str, source: &str| {
+            let row = EventRow {
+                at: TimeMs(index * 1_000),
+                kind: kind.to_owned(),
+                entity: "node_1".to_owned(),
+                fields: vec![
+                    ("source".to_owned(), source.into()),
+                    ("account".to_owned(), account.into()),
+                    ("count".to_owned(), 1_u64.into()),
+                ],
+            };
+            (event_key(index, 0).to_vec(), encoding::encode(&row))
+        };
+        let events = Events(vec![
+            failed(100, "login.failed", "1001", "192.0.2.1"),
+            failed(800, "login.failed", "1002", "192.0.2.1"),
+            failed(900, "login.failed", "1002", "192.0.2.2"),
+            failed(905, "call.arrived", "1003", "192.0.2.3"),
+        ]);
+        let found = read(&events, 906, TimeMs(912_000));
+        let words = "wrong password 12 s ago from 192.0.2.2".to_owned();
+        assert_eq!(found, BTreeMap::from([("1002".to_owned(), words)]));
+    }
+}

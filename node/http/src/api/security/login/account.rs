@@ -1,0 +1,142 @@
+//! The current session and its user's own account: password, TOTP, PIN and logout.
+
+use axum::Json;
+use axum::extract::{ConnectInfo, Request, State};
+use axum::http::HeaderMap;
+use axum::response::{AppendHeaders, IntoResponse, Response};
+use serde_json::{Value, json};
+use strowger_api as api;
+use strowger_core::security::access::Author;
+use strowger_core::security::user::UserChange;
+use strowger_core::state::command::{Action, Command};
+use strowger_service::commit::{applied, commit};
+use strowger_service::crm::fields;
+use strowger_service::error::{Body, Refused};
+use strowger_service::security::login::{self, credentials};
+use strowger_service::security::principal::{Bearer, about};
+use strowger_service::tenant;
+
+use super::{Peer, Shared, cookie, users};
+use crate::api::call::cdrs;
+use crate::api::desktop::session::own_agent;
+use crate::limits;
+
+/// Shows the user or token that made the request.
+#[utoipa::path(get, path = "/v1/session", responses((status = 200, body = api::LoginSession)))]
+pub async fn show(State(context): Shared) -> Result<Json<api::LoginSession>, Refused> {
+    let bearer = Bearer::present()?;
+    let sessions = context.state.read().sessions_of(&bearer.name).len() as u64;
+    let user = login::current_user(&context).ok();
+    let locale = cdrs::site(&context)
+        .map(|site| fields::locale(&site))
+        .unwrap_or_default();
+    Ok(Json(api::LoginSession {
+        role: bearer.role_name().to_owned(),
+        name: bearer.name,
+        agent: own_agent().map(|agent| agent.to_string()),
+        user: user.map(|user| users::view(&user, sessions, context.now())),
+        country: locale.country,
+        timezone: locale.timezone,
+    }))
+}
+
+/// Returns the session cookie as a bearer token, with which a page fails over to other nodes' addresses.
+#[utoipa::path(post, path = "/v1/session/token",
+    responses((status = 200, body = api::SessionToken), (status = 400, body = api::ErrorBody)))]
+pub async fn token(request: Request) -> Result<Json<api::SessionToken>, Refused> {
+    let token = cookie::session(&request)?
+        .ok_or_else(|| Refused::bad_request("missing session cookie", "log in at /login"))?;
+    Ok(Json(api::SessionToken {
+        token: Some(token.to_owned()),
+    }))
+}
+
+/// Changes the user's password, and ends the user's other sessions.
+#[utoipa::path(put, path = "/v1/session/password", request_body = api::PasswordChange,
+    responses((status = 200), (status = 400, body = api::ErrorBody)))]
+pub async fn set_password(
+    State(context): Shared,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    Body(request): Body<api::PasswordChange>,
+) -> Result<Json<Value>, Refused> {
+    context.count_change(&Bearer::present()?)?;
+    let user = login::reauthenticate(&context, request.password, peer.0.ip()).await?;
+    let hash = login::hash_new_password(&context, &user, request.new_password).await?;
+    login::change(&context, &user, UserChange::Password(hash)).await?;
+    Ok(Json(json!({})))
+}
+
+/// Generates a TOTP key, which `PUT` then enables.
+#[utoipa::path(post, path = "/v1/session/totp",
+    responses((status = 200, body = api::TotpKey), (status = 400, body = api::ErrorBody)))]
+pub async fn new_totp_key(State(context): Shared) -> Result<Json<api::TotpKey>, Refused> {
+    credentials::new_totp_key(login::current_user(&context)?.name()).map(Json)
+}
+
+/// Enables or disables TOTP, and ends the user's other sessions.
+#[utoipa::path(put, path = "/v1/session/totp", request_body = api::TotpChange,
+    responses((status = 200), (status = 400, body = api::ErrorBody)))]
+pub async fn set_totp(
+    State(context): Shared,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    Body(request): Body<api::TotpChange>,
+) -> Result<Json<Value>, Refused> {
+    context.count_change(&Bearer::present()?)?;
+    let user = login::reauthenticate(&context, request.password, peer.0.ip()).await?;
+    let code = request.code.unwrap_or_default();
+    let totp = request
+        .secret
+        .map(|secret| credentials::confirm_totp_key(&secret, &code, context.now()))
+        .transpose()?;
+    let totp = totp.map(|(key, step)| (context.vault.seal_totp_key(&user, &key), step));
+    about(if totp.is_some() { "on" } else { "off" });
+    login::change(&context, &user, UserChange::Totp(totp)).await?;
+    Ok(Json(json!({})))
+}
+
+/// Sets the agent's own hot desking PIN.
+#[utoipa::path(put, path = "/v1/session/pin", request_body = api::AgentPin,
+    responses((status = 200, body = api::AgentPin), (status = 400, body = api::ErrorBody)))]
+pub async fn set_pin(
+    State(context): Shared,
+    Body(request): Body<api::AgentPin>,
+) -> Result<Json<api::AgentPin>, Refused> {
+    context.count_change(&Bearer::present()?)?;
+    let user = login::current_user(&context)?;
+    users::store_pin(&context, &user, request).await
+}
+
+/// Signs the agent out, ends the session and clears its cookie. An access token stays valid.
+#[utoipa::path(post, path = "/v1/logout", responses((status = 200), (status = 503, body = api::ErrorBody)))]
+pub async fn logout(State(context): Shared, headers: HeaderMap) -> Result<Response, Refused> {
+    let bearer = Bearer::present()?;
+    context.count_change(&bearer)?;
+    let tenant = tenant(&context.state.read());
+    if let Some((tenant, agent)) = tenant.zip(own_agent()) {
+        about(&format!("agent {agent}"));
+        let command = Command::Act {
+            id: String::new(),
+            tenant,
+            action: Action::SignOut { agent },
+        };
+        commit(&context, &command, limits::COMMIT_DEADLINE).await?;
+    }
+    if let Author::Token(token) = bearer.author
+        && login::current_user(&context).is_ok()
+    {
+        about(&format!("session {token}"));
+        commit(
+            &context,
+            &Command::TokenRevoke { token },
+            limits::COMMIT_DEADLINE,
+        )
+        .await?;
+        applied(&context, |state| !state.tokens.contains_key(&token)).await;
+    }
+    // A tab with its own token must not log out the browser's user.
+    let owner = cookie::read(&headers, cookie::SESSION).and_then(|token| context.bearer(token));
+    let is_own = owner.is_none_or(|owner| owner.author == bearer.author);
+    let cleared =
+        is_own.then(|| cookie::set(cookie::SESSION, "", 0, cookie::text(&headers, "origin")));
+    Ok((AppendHeaders(cleared), Json(json!({}))).into_response())
+}

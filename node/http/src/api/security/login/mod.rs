@@ -1,0 +1,247 @@
+//! Login routes that need no session: the pages, password login, invitations and single sign-on.
+
+pub mod account;
+pub mod cookie;
+mod sso;
+pub mod users;
+
+use std::sync::Arc;
+
+use axum::extract::{ConnectInfo, DefaultBodyLimit, Request, State};
+use axum::http::{HeaderMap, HeaderValue, header};
+use axum::response::{IntoResponse, Redirect, Response};
+use axum::routing::{MethodRouter, delete, get, post, put};
+use axum::{Json, Router, middleware};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use strowger_api as api;
+use strowger_core::security::access::Role;
+use strowger_core::security::user::{Credential, SESSION_MS};
+use strowger_platform::masking::Impersonal;
+use strowger_service::NodeContext;
+use strowger_service::error::{self, Body, Refused};
+use strowger_service::security::login;
+use strowger_service::security::login::oidc::url_encode;
+use strowger_service::security::principal::unauthorized;
+
+use crate::api::listen::Peer;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// Bytes of an unauthenticated request body: enough for the longest password in JSON escapes.
+const BODY_BYTES_MAX: usize = 8 << 10;
+/// Lifetime of a cookie with a reader token: wallboards run unattended.
+const WALLBOARD_COOKIE_MS: u64 = 365 * strowger_core::limits::DAY_MS;
+const POLICY: &str = "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
+                      object-src 'none'; require-trusted-types-for 'script'";
+
+/// Routes without authentication.
+pub fn public_routes() -> Router<Arc<NodeContext>> {
+    let script = |text| asset("text/javascript; charset=utf-8", text);
+    let page = |text| asset("text/html; charset=utf-8", text);
+    Router::new()
+        .route("/", get(home))
+        .route("/login", page(include_str!("../../login/page/login.html")))
+        .route(
+            "/invite",
+            page(include_str!("../../login/page/invite.html")),
+        )
+        .route(
+            "/account",
+            page(include_str!("../../login/page/account.html")),
+        )
+        .route(
+            "/login/style.css",
+            asset(
+                "text/css; charset=utf-8",
+                include_str!("../../login/page/style.css"),
+            ),
+        )
+        .route(
+            "/login/login.js",
+            script(include_str!("../../login/page/login.js")),
+        )
+        .route(
+            "/login/invite.js",
+            script(include_str!("../../login/page/invite.js")),
+        )
+        .route(
+            "/login/account.js",
+            script(include_str!("../../login/page/account.js")),
+        )
+        .route(
+            "/login/forms.js",
+            script(include_str!("../../login/page/forms.js")),
+        )
+        .route(
+            "/login/texts.js",
+            script(include_str!("../../login/page/texts.js")),
+        )
+        .route("/login/options", post(options))
+        .route("/login/token", post(with_token))
+        .route("/login/sso", post(sso::begin))
+        .route("/login/callback", get(sso::callback))
+        .route("/v1/login", post(with_password))
+        .route("/v1/login/invitation", post(accept_invitation))
+        .route_layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
+        .route_layer(middleware::from_fn(error::timed))
+        .route_layer(middleware::map_response(private))
+}
+
+/// Routes behind authentication.
+pub fn routes() -> Router<Arc<NodeContext>> {
+    Router::new()
+        .route("/v1/users", get(users::list).post(users::add))
+        .route("/v1/users/{name}", delete(users::remove))
+        .route("/v1/users/{name}/reset", post(users::reset))
+        .route("/v1/users/{name}/logout", post(users::logout))
+        .route("/v1/users/{name}/pin", put(users::set_pin))
+        .route("/v1/session", get(account::show))
+        .route("/v1/session/token", post(account::token))
+        .route("/v1/session/password", put(account::set_password))
+        .route(
+            "/v1/session/totp",
+            post(account::new_totp_key).put(account::set_totp),
+        )
+        .route("/v1/session/pin", put(account::set_pin))
+        .route("/v1/logout", post(account::logout))
+        .route_layer(middleware::map_response(private))
+}
+
+/// Keeps a response out of caches, and exempts it from masking: its names and digits are not a caller's.
+async fn private(mut response: Response) -> Response {
+    response
+        .headers_mut()
+        .insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response.extensions_mut().insert(Impersonal);
+    response
+}
+
+fn asset(media_type: &'static str, text: &'static str) -> MethodRouter<Arc<NodeContext>> {
+    let headers = [
+        ("content-type", media_type),
+        ("content-security-policy", POLICY),
+        ("x-content-type-options", "nosniff"),
+        ("referrer-policy", "same-origin"),
+        ("cross-origin-opener-policy", "same-origin"),
+    ];
+    get(move || async move { (headers, text) })
+}
+
+/// Redirects to the page for the user's role.
+async fn home(State(context): Shared, headers: HeaderMap) -> Redirect {
+    let bearer = cookie::read(&headers, cookie::SESSION).and_then(|token| context.bearer(token));
+    Redirect::to(match bearer.map(|bearer| bearer.role) {
+        None => "/login",
+        Some(Role::Agent) => "/agent",
+        Some(Role::Reader) => "/wall",
+        Some(Role::Admin | Role::Supervisor) => "/account",
+    })
+}
+
+/// The response to an unauthenticated request: the login page for a browser, else the error.
+pub fn challenge(request: &Request, refused: Refused) -> Response {
+    match request
+        .uri()
+        .path_and_query()
+        .filter(|_| cookie::is_navigation(request))
+    {
+        Some(next) => {
+            Redirect::to(&format!("/login?next={}", url_encode(next.as_str()))).into_response()
+        }
+        None => refused.into_response(),
+    }
+}
+
+#[derive(Deserialize)]
+struct OptionsRequest {
+    invitation: Option<String>,
+}
+
+/// Tells a page whether to offer single sign-on, and whose invitation it has.
+async fn options(
+    State(context): Shared,
+    Body(request): Body<OptionsRequest>,
+) -> Result<Json<Value>, Refused> {
+    let user = request
+        .invitation
+        .map(|secret| login::invited_user(&context, &secret))
+        .transpose()?;
+    let (sso, name) = (
+        context.logins.provider.get().is_some(),
+        user.map(|user| user.access.name),
+    );
+    Ok(Json(json!({"sso": sso, "user": name})))
+}
+
+/// Logs in with a password. Returns a bearer token, or sets a cookie if `X-Requested-With: strowger` is sent.
+#[utoipa::path(post, path = "/v1/login", request_body = api::LoginRequest, security(()),
+    responses((status = 200, body = api::SessionToken), (status = 401, body = api::ErrorBody),
+        (status = 429, body = api::ErrorBody)))]
+pub async fn with_password(
+    State(context): Shared,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    headers: HeaderMap,
+    Body(request): Body<api::LoginRequest>,
+) -> Result<Response, Refused> {
+    cookie::require_same_origin(&headers)?;
+    let token = login::with_password(&context, request, peer.0.ip()).await?;
+    Ok(deliver(&headers, token))
+}
+
+/// Accepts an invitation with a new password, and logs in.
+#[utoipa::path(post, path = "/v1/login/invitation", request_body = api::AcceptInvitation, security(()),
+    responses((status = 200, body = api::SessionToken), (status = 400, body = api::ErrorBody),
+        (status = 404, body = api::ErrorBody)))]
+pub async fn accept_invitation(
+    State(context): Shared,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    headers: HeaderMap,
+    Body(request): Body<api::AcceptInvitation>,
+) -> Result<Response, Refused> {
+    cookie::require_same_origin(&headers)?;
+    let user = login::invited_user(&context, &request.invitation)?;
+    let hash = login::hash_new_password(&context, &user, request.password).await?;
+    let token = login::start_session(
+        &context,
+        &user,
+        peer.0.ip(),
+        None,
+        Some(Credential::Password(hash)),
+    )
+    .await?;
+    Ok(deliver(&headers, token))
+}
+
+/// Stores an access token in the cookie.
+async fn with_token(
+    State(context): Shared,
+    headers: HeaderMap,
+    Body(request): Body<api::SessionToken>,
+) -> Result<Response, Refused> {
+    cookie::require_own_page(&headers)?;
+    let token = request.token.unwrap_or_default();
+    let bearer = context
+        .bearer(&token)
+        .ok_or_else(|| unauthorized("invalid, expired or revoked token"))?;
+    let lifetime_ms = if bearer.role == Role::Reader {
+        WALLBOARD_COOKIE_MS
+    } else {
+        SESSION_MS
+    };
+    let cookie = cookie::set(
+        cookie::SESSION,
+        &token,
+        lifetime_ms,
+        cookie::text(&headers, "origin"),
+    );
+    Ok(([cookie], Json(api::SessionToken { token: None })).into_response())
+}
+
+fn deliver(headers: &HeaderMap, token: String) -> Response {
+    if !cookie::is_from_page(headers) {
+        return Json(api::SessionToken { token: Some(token) }).into_response();
+    }
+    let cookie = cookie::set_session(&token, cookie::text(headers, "origin"));
+    ([cookie], Json(api::SessionToken { token: None })).into_response()
+}

@@ -1,0 +1,112 @@
+//! The browser's side of single sign-on: the redirects to and from the identity provider.
+
+use axum::Json;
+use axum::extract::{ConnectInfo, Query, State};
+use axum::http::HeaderMap;
+use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
+use serde::Deserialize;
+use serde_json::json;
+use strowger_platform::fault::code;
+use strowger_service::error::{Body, Refused};
+use strowger_service::security::login::oidc::{self, PENDING_MS, Pending, url_encode};
+
+use super::{Peer, Shared, cookie};
+
+/// A longer path would overflow the cookie.
+const NEXT_BYTES_MAX: usize = 1_024;
+
+#[derive(Deserialize)]
+pub(super) struct Begin {
+    next: Option<String>,
+    invitation: Option<String>,
+}
+
+pub(super) async fn begin(
+    State(context): Shared,
+    headers: HeaderMap,
+    Body(request): Body<Begin>,
+) -> Result<Response, Refused> {
+    cookie::require_own_page(&headers)?;
+    // The provider accepts only registered redirect URIs, and the cookie returns only to this host.
+    let origin = cookie::text(&headers, "origin")
+        .ok_or_else(|| Refused::bad_request("missing Origin header", "use the login page"))?;
+    let next = request
+        .next
+        .filter(|path| is_local_path(path))
+        .unwrap_or_else(|| "/".to_owned());
+    let (url, pending) = oidc::begin(&context, origin.to_owned(), next, request.invitation).await?;
+    let cookie = cookie::set(cookie::SSO, &pending, PENDING_MS, Some(origin));
+    Ok(([cookie], Json(json!({"url": url}))).into_response())
+}
+
+/// Prevents an open redirect. Browsers read `\` as `/`, and skip tabs and line breaks.
+fn is_local_path(path: &str) -> bool {
+    let is_plain = path
+        .bytes()
+        .all(|byte| byte.is_ascii_graphic() && byte != b'\\');
+    is_plain && path.len() <= NEXT_BYTES_MAX && path.starts_with('/') && !path.starts_with("//")
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Callback {
+    state: String,
+    code: Option<String>,
+    error: String,
+}
+
+pub(super) async fn callback(
+    State(context): Shared,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    headers: HeaderMap,
+    Query(query): Query<Callback>,
+) -> Response {
+    let pending = cookie::read(&headers, cookie::SSO)
+        .and_then(|sealed| Pending::open(&context, sealed, &query.state));
+    let Some(pending) = pending else {
+        return Redirect::to(&format!("/login?error={}", code::SSO_FAILED)).into_response();
+    };
+    let result = match query.code {
+        Some(grant) => oidc::finish(&context, &pending, grant, peer.0.ip()).await,
+        None => Err(oidc::failure(&format!(
+            "the provider returned {:.100}",
+            query.error
+        ))),
+    };
+    let origin = Some(pending.origin.as_str());
+    let mut cookies = vec![cookie::set(cookie::SSO, "", 0, origin)];
+    let target = match (result, &pending.invitation) {
+        (Ok(token), _) => {
+            cookies.push(cookie::set_session(&token, origin));
+            pending.next
+        }
+        (Err(Refused(fault)), Some(invitation)) => {
+            format!("/invite?error={}#{invitation}", fault.code)
+        }
+        (Err(Refused(fault)), None) => format!(
+            "/login?error={}&next={}",
+            fault.code,
+            url_encode(&pending.next)
+        ),
+    };
+    (AppendHeaders(cookies), Redirect::to(&target)).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn redirects_stay_on_this_origin() {
+        assert!(is_local_path("/wall?queue=main"));
+        for path in [
+            "",
+            "//example.com",
+            "/\\example.com",
+            "/\t/example.com",
+            "https://example.com",
+        ] {
+            assert!(!is_local_path(path), "{path}");
+        }
+    }
+}

@@ -1,0 +1,447 @@
+//! Configuration objects: read and edited one at a time, and committed like an uploaded site file.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, Query, State};
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_api::EditOp;
+use strowger_core::security::access::Role;
+use strowger_core::site::Site;
+use strowger_core::state::SiteRow;
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::secrets::password;
+use strowger_service::NodeContext;
+use strowger_service::commit::defect;
+use strowger_service::error::{Body, Refused};
+use strowger_service::security::access_scope::AccessScope;
+use strowger_service::security::principal::Bearer;
+use strowger_site::SiteRead;
+use strowger_site::edit::policy::Editor;
+use strowger_site::edit::{Draft, Values};
+use strowger_site::warnings::warnings;
+use tokio::sync::Mutex;
+
+use super::files;
+use super::versions::{self, Submission};
+use crate::api::ivr::tts::site_voice;
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+type Answer<T> = Result<Json<T>, Refused>;
+
+const FILE: &str = "site.toml";
+
+/// Serialises this node's edits: each holds the site's files in memory, and only one per version can succeed.
+static EDITING: Mutex<()> = Mutex::const_new(());
+
+/// Options of a single edit.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct Options {
+    /// Fail with 409 unless this version is active.
+    base: Option<u64>,
+    /// Validate and show the diff only.
+    dry_run: Option<bool>,
+}
+
+/// Lists the objects and keys of a site file section that the token may edit.
+#[utoipa::path(get, path = "/v1/site/objects/{section}",
+    params(("section" = String, Path, description = "Section, such as `queue`")),
+    responses((status = 200, body = api::SiteObjects), (status = 422, body = api::ErrorBody)))]
+pub async fn list_objects(
+    State(context): Shared,
+    Path(section): Path<String>,
+) -> Answer<api::SiteObjects> {
+    list(&context, section, None).await
+}
+
+/// Returns one configuration object, with its section's editable keys.
+#[utoipa::path(get, path = "/v1/site/objects/{section}/{name}",
+    params(("section" = String, Path, description = "Section, such as `queue`"), ("name" = String, Path, description = "Object name")),
+    responses((status = 200, body = api::SiteObjects), (status = 404, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
+pub async fn show_object(
+    State(context): Shared,
+    Path((section, name)): Path<(String, String)>,
+) -> Answer<api::SiteObjects> {
+    list(&context, section, Some(name)).await
+}
+
+/// Creates a configuration object.
+#[utoipa::path(post, path = "/v1/site/objects/{section}", request_body = api::SiteObject,
+    params(("section" = String, Path, description = "Section, such as `queue`"), Options),
+    responses((status = 200, body = api::SiteChange), (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
+pub async fn create_object(
+    context: Shared,
+    Path(section): Path<String>,
+    Query(options): Query<Options>,
+    Body(object): Body<api::SiteObject>,
+) -> Answer<api::SiteChange> {
+    edit_site(
+        context,
+        options.request(EditOp::Create, (section, object.name), object.values),
+    )
+    .await
+}
+
+/// Sets keys of a configuration object; `null` restores a default.
+#[utoipa::path(patch, path = "/v1/site/objects/{section}/{name}", request_body = Object,
+    params(("section" = String, Path, description = "Section, such as `queue`"), ("name" = String, Path, description = "Object name"), Options),
+    responses((status = 200, body = api::SiteChange), (status = 404, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
+pub async fn update_object(
+    context: Shared,
+    Path((section, name)): Path<(String, String)>,
+    Query(options): Query<Options>,
+    Body(values): Body<Values>,
+) -> Answer<api::SiteChange> {
+    edit_site(
+        context,
+        options.request(EditOp::Update, (section, name), values),
+    )
+    .await
+}
+
+/// Removes a configuration object.
+#[utoipa::path(delete, path = "/v1/site/objects/{section}/{name}",
+    params(("section" = String, Path, description = "Section, such as `queue`"), ("name" = String, Path, description = "Object name"), Options),
+    responses((status = 200, body = api::SiteChange), (status = 404, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
+pub async fn delete_object(
+    context: Shared,
+    Path((section, name)): Path<(String, String)>,
+    Query(options): Query<Options>,
+) -> Answer<api::SiteChange> {
+    edit_site(
+        context,
+        options.request(EditOp::Delete, (section, name), Values::new()),
+    )
+    .await
+}
+
+impl Options {
+    fn request(
+        self,
+        op: EditOp,
+        (section, name): (String, String),
+        values: Values,
+    ) -> Body<api::SiteEdits> {
+        Body(api::SiteEdits {
+            edits: vec![api::SiteEdit {
+                op,
+                section,
+                name,
+                values,
+            }],
+            base: self.base,
+            dry_run: self.dry_run.unwrap_or(false),
+            ..api::SiteEdits::default()
+        })
+    }
+}
+
+/// Applies edits, with any uploaded audio, as one new version of the site configuration.
+#[utoipa::path(post, path = "/v1/site/edits", request_body = api::SiteEdits,
+    responses((status = 200, body = api::SiteChange), (status = 404, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
+pub async fn edit_site(
+    State(context): Shared,
+    Body(request): Body<api::SiteEdits>,
+) -> Answer<api::SiteChange> {
+    let (count, bytes) = (limits::SITE_EDITS_MAX, limits::SITE_EDITS_BYTES_MAX);
+    let size = serde_json::to_vec(&request.edits).map_or(0, |json| json.len());
+    if !(1..=count).contains(&request.edits.len()) || size > bytes {
+        let what = format!(
+            "the request has {} edit(s) in {size} bytes",
+            request.edits.len()
+        );
+        return Err(Refused::bad_request(
+            what,
+            &format!("send 1 to {count} edits in at most {bytes} bytes"),
+        ));
+    }
+    context.majority().await?;
+    let _turn = EDITING.lock().await;
+    versions::await_version(&context, request.base.unwrap_or(0)).await;
+    let mut attempts = 1;
+    loop {
+        let row = active(&context)?;
+        versions::check_base(request.base, row.version)?;
+        match attempt(&context, &row, &request).await {
+            // If another node's change won, edit its version instead.
+            Err(refused)
+                if refused.0.code == code::REFUSED && attempts < limits::SITE_EDIT_ATTEMPTS =>
+            {
+                versions::await_version(&context, row.version + 1).await;
+                if active(&context)?.version == row.version {
+                    return Err(refused);
+                }
+                attempts += 1;
+            }
+            result => return result,
+        }
+    }
+}
+
+async fn attempt(
+    context: &Arc<NodeContext>,
+    row: &SiteRow,
+    request: &api::SiteEdits,
+) -> Answer<api::SiteChange> {
+    let editor = editor(context)?;
+    let is_client = editor.client.is_some();
+    let mut draft = open(context, &row.site, &row.text).await?;
+    for path in row.site.files.keys() {
+        let bytes = files::bytes(context, &row.site, path).await?;
+        draft.files.insert(path.clone(), bytes);
+    }
+    let mut upload = api::SiteUpload {
+        file: FILE.to_owned(),
+        text: String::new(),
+        attachments: request.attachments.clone(),
+        dry_run: request.dry_run,
+        base: None,
+    };
+    let mut edits = request.edits.clone();
+    editor.confine_uploads(&mut edits, &mut upload.attachments);
+    let (mut draft, mut upload) = blocking(context, move || {
+        editor.edit(&mut draft, &edits, &versions::attachments(&upload)?)?;
+        // Any other upload could pose as a secret file.
+        upload
+            .attachments
+            .retain(|path, _| draft.replaced.contains(path));
+        upload.text = draft.text();
+        Ok((draft, upload))
+    })
+    .await?;
+    let lacking = files::stand_in(context, &mut upload);
+    let voice = site_voice(context);
+    let mut read = blocking(context, move || {
+        draft.files.extend(versions::attachments(&upload)?);
+        let read =
+            strowger_site::read_aloud(FILE, &upload.text, &draft.files, &draft.imported, &voice);
+        let read = read.map_err(|mistakes| explain(*mistakes.first, &upload.text, is_client))?;
+        voice.unfinished().map_or(Ok(read), Err)
+    })
+    .await?;
+    // A race that is already lost stays out of the log.
+    versions::check_base(Some(row.version), active(context)?.version)?;
+    let generated = fresh_passwords(&mut read, &row.site);
+    let unskilled = unskilled(&row.site, &read.site);
+    let submission = Submission {
+        file: FILE.to_owned(),
+        base: row.version,
+        dry_run: request.dry_run,
+        lacking,
+        is_edit: true,
+    };
+    let Json(mut change) = versions::submit(context, read, submission).await?;
+    if !change.dry_run {
+        change.generated.extend(generated);
+    }
+    let known = warnings(&row.site);
+    change.warnings.retain(|warning| !known.contains(warning));
+    let Json(mut change) = redact(change, &row.site)?;
+    change.warnings.extend(unskilled);
+    Ok(Json(change))
+}
+
+/// Generates the passwords of new extensions. Otherwise one that a rollback left behind would be reused, unseen.
+fn fresh_passwords(read: &mut SiteRead, old: &Site) -> Vec<api::GeneratedSecret> {
+    let mut secrets = Vec::new();
+    for extension in read
+        .generated
+        .iter()
+        .filter(|one| !old.extensions.contains_key(*one))
+    {
+        let password = password();
+        read.passwords.insert(extension.clone(), password.clone());
+        secrets.push(api::GeneratedSecret {
+            extension: extension.to_string(),
+            password,
+        });
+    }
+    read.generated
+        .retain(|one| old.extensions.contains_key(one));
+    secrets
+}
+
+/// Warnings about new queue members who will not be offered its calls.
+fn unskilled(old: &Site, new: &Site) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (id, agent) in &new.agents {
+        for name in &agent.queues {
+            if old
+                .agents
+                .get(id)
+                .is_none_or(|old| !old.queues.contains(name))
+                && let Some(queue) = new
+                    .queues
+                    .get(name)
+                    .filter(|queue| !queue.skills.fits(&agent.skills))
+            {
+                warnings.push(format!(
+                    "agent {id} lacks the skills that queue {name} requires: {}",
+                    queue.skills
+                ));
+            }
+        }
+    }
+    warnings
+}
+
+/// Replaces the line number of a text that the author never saw with the section and key there.
+fn explain(mut fault: Fault, text: &str, is_client: bool) -> Fault {
+    let line = fault.place.take().and_then(|place| {
+        place
+            .strip_prefix(FILE)?
+            .split(':')
+            .nth(1)?
+            .parse::<usize>()
+            .ok()
+    });
+    let lines: Vec<&str> = text
+        .lines()
+        .take(line.unwrap_or(0))
+        .map(str::trim)
+        .collect();
+    let section = lines.iter().rev().find_map(|line| {
+        line.strip_prefix('[')?
+            .trim_start_matches('[')
+            .split(']')
+            .next()
+    });
+    let key = lines
+        .last()
+        .and_then(|line| line.split_once('='))
+        .map(|(key, _)| key.trim_matches(['{', ' ']));
+    fault.place = section
+        .map(|section| key.map_or_else(|| section.to_owned(), |key| format!("{section}.{key}")));
+    // Suggestions could name another client's objects.
+    if fault.code == code::SITE_REFERENCE && (is_client || !fault.next.starts_with("did you mean"))
+    {
+        fault.next =
+            "create it first or, to remove it, first remove the references to it".to_owned();
+    }
+    fault
+}
+
+/// Withholds what concerns the rest of the site from a supervisor.
+pub(crate) fn redact(mut change: api::SiteChange, before: &Site) -> Answer<api::SiteChange> {
+    let bearer = Bearer::present()?;
+    if bearer.role != Role::Admin {
+        change.generated.retain(|secret| {
+            !before
+                .extensions
+                .contains_key(&secret.extension.as_str().into())
+        });
+        change
+            .warnings
+            .retain(|warning| warning.starts_with(versions::VOICEMAIL_WARNING));
+    }
+    Ok(Json(change))
+}
+
+/// Permits a supervisor's rollback only if it equals an edit that they may make.
+pub(crate) async fn permit_rollback(
+    context: &NodeContext,
+    active: &SiteRow,
+    (site, text): (&Site, &str),
+    changes_passwords: bool,
+) -> Result<(), Refused> {
+    let editor = editor(context)?;
+    if editor.is_admin {
+        return Ok(());
+    }
+    if changes_passwords {
+        return Err(context.forbid(&Bearer::present()?, "may not roll back passwords"));
+    }
+    let active = open(context, &active.site, &active.text).await?;
+    let earlier = open(context, &Arc::new(site.clone()), text).await?;
+    blocking(context, move || editor.check_rollback(&active, earlier)).await
+}
+
+async fn list(
+    context: &NodeContext,
+    section: String,
+    name: Option<String>,
+) -> Answer<api::SiteObjects> {
+    let (row, editor) = (active(context)?, editor(context)?);
+    let draft = open(context, &row.site, &row.text).await?;
+    blocking(context, move || {
+        editor.list(&draft, row.version, &section, name.as_deref())
+    })
+    .await
+    .map(Json)
+}
+
+pub(crate) fn active(context: &NodeContext) -> Result<Arc<SiteRow>, Refused> {
+    let row = context.state.read().sites.values().next().cloned();
+    row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))
+}
+
+/// Opens a version with its extension tables.
+async fn open(context: &NodeContext, site: &Arc<Site>, text: &str) -> Result<Draft, Refused> {
+    let (shared, text) = (Arc::clone(site), text.to_owned());
+    let mut draft = blocking(context, move || Draft::new(shared, &text)).await?;
+    for path in draft.table_paths() {
+        let bytes = files::bytes(context, site, &path).await?;
+        draft.files.insert(path, bytes);
+    }
+    Ok(draft)
+}
+
+fn editor(context: &NodeContext) -> Result<Editor, Refused> {
+    let bearer = Bearer::present()?;
+    let is_client_admin = bearer.scope.is_client_admin();
+    let (queues, client) = match bearer.scope {
+        AccessScope::Everything => (None, None),
+        AccessScope::Queues(queues) => (Some(queues), None),
+        AccessScope::Client(part) => (Some(part.queues), Some(part.name)),
+        AccessScope::Agent(_) => {
+            return Err(context.forbid(&bearer, "may not change the configuration"));
+        }
+    };
+    let registered = context
+        .state
+        .read()
+        .registrations
+        .keys()
+        .map(|key| key.1.clone())
+        .collect();
+    Ok(Editor {
+        is_admin: bearer.role == Role::Admin,
+        queues,
+        client,
+        is_client_admin,
+        registered,
+        logins: context
+            .state
+            .read()
+            .users
+            .values()
+            .filter_map(|user| user.access.agent.clone())
+            .collect(),
+    })
+}
+
+/// Runs CPU-bound work off the runtime, and attributes a denial to the token.
+async fn blocking<T: Send + 'static>(
+    context: &NodeContext,
+    work: impl FnOnce() -> Result<T, Fault> + Send + 'static,
+) -> Result<T, Refused> {
+    match tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|error| defect(&error))?
+    {
+        Err(fault) if fault.code == code::FORBIDDEN => {
+            let mut refused = context.forbid(&Bearer::present()?, &fault.what);
+            refused.0.next =
+                "ask an administrator; see docs/supervisors/configuration.md".to_owned();
+            Err(refused)
+        }
+        result => Ok(result?),
+    }
+}

@@ -1,0 +1,109 @@
+//! Files that a site names. The exchange gives them back, and takes the secrets it has when their files do not come
+//! along: a site can be applied again although its folder is lost.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use base64::Engine as _;
+use strowger_api as api;
+use strowger_core::ports::Table;
+use strowger_core::site::Site;
+use strowger_core::state::engine::store::{look_up_secret, secret_key};
+use strowger_platform::fault::{Fault, code};
+use strowger_service::NodeContext;
+use strowger_service::error::Refused;
+use strowger_site::kept::{SecretFile, SecretOf, secret_files};
+
+/// Files with secrets that did not come along with a site.
+pub(crate) struct Lacking {
+    files: Vec<SecretFile>,
+    /// The site in force, whose secrets stand in for them.
+    present: Arc<Site>,
+}
+
+/// Puts secrets of the site in force in the place of files that did not come along. Where there is none, the reader of
+/// the site reports the file as missing.
+pub(crate) fn stand_in(context: &NodeContext, upload: &mut api::SiteUpload) -> Lacking {
+    let present = context.state.read().sites.values().next().cloned();
+    let present = present.map(|row| Arc::clone(&row.site)).unwrap_or_default();
+    let mut files = secret_files(&upload.text);
+    files.retain(|file| !upload.attachments.contains_key(&file.path));
+    let mut known: BTreeMap<&str, Option<String>> = BTreeMap::new();
+    for file in &files {
+        let own = secret(context, &present, &file.of);
+        let one = known.entry(&file.path).or_insert_with(|| own.clone());
+        // A file cannot stand for two secrets.
+        if *one != own {
+            *one = None;
+        }
+    }
+    let base64 = base64::engine::general_purpose::STANDARD;
+    for (path, secret) in known {
+        let secret = secret.map(|secret| (path.to_owned(), base64.encode(secret)));
+        upload.attachments.extend(secret);
+    }
+    Lacking { files, present }
+}
+
+impl Lacking {
+    /// Refuses a site that would send a stored secret to another place than before.
+    ///
+    /// # Errors
+    /// It names the file that is needed.
+    pub(crate) fn check(&self, new: &Site) -> Result<(), Fault> {
+        let mut files = self.files.iter();
+        let other = files.find(|file| !file.of.has_same_place(&self.present, new));
+        let Some(file) = other else { return Ok(()) };
+        let what = format!("file \"{}\" is missing", file.path);
+        let next = "provide the file: the stored secret belongs to a different address or account";
+        Err(Fault::new(code::SITE_ATTACHMENT, what, next))
+    }
+}
+
+fn secret(context: &NodeContext, site: &Site, of: &SecretOf) -> Option<String> {
+    let (rows, vault, tenant) = (context.cluster.rows(), &context.vault, &site.tenant);
+    match of {
+        SecretOf::Trunk(name) => vault.account_password(&*rows, tenant, name),
+        SecretOf::LookUp(name) => {
+            let host = site.host_of(name)?;
+            let sealed = rows.get(Table::Secret, &secret_key(tenant, &look_up_secret(name)))?;
+            vault.open_look_up(tenant, (name, &host), &sealed)
+        }
+        SecretOf::Webhook(name) => {
+            let url = site.webhooks.get(name)?.url.as_str();
+            vault.webhook_secret(&*rows, tenant, (name, url))
+        }
+    }
+}
+
+/// A file that the site names, base64.
+///
+/// # Errors
+/// The site has no such file, or no node that can be reached has it.
+pub(crate) async fn content(
+    context: &NodeContext,
+    site: &Site,
+    path: &str,
+) -> Result<String, Refused> {
+    Ok(base64::engine::general_purpose::STANDARD.encode(bytes(context, site, path).await?))
+}
+
+/// The same, not encoded.
+pub(crate) async fn bytes(
+    context: &NodeContext,
+    site: &Site,
+    path: &str,
+) -> Result<Vec<u8>, Refused> {
+    let id = site.files.get(path).copied();
+    let id =
+        id.ok_or_else(|| Refused::not_found(format!("file \"{path}\" in the site configuration")))?;
+    // Another node may have it.
+    context.blobs.repair_one(&context.cluster, id).await;
+    let bytes = context.blobs.store().get(id).await;
+    let bytes = bytes.ok_or_else(|| {
+        let what = format!("file \"{path}\" is not available on any reachable node");
+        let next = "start the nodes that are down";
+        Refused(Fault::new(code::BLOB_MAJORITY, what, next))
+    })?;
+    Ok(bytes)
+}

@@ -1,0 +1,252 @@
+//! Passwords and other secrets of earlier versions of the site. When a version replaces or drops one, it is set aside
+//! under another name, with the number of the last version in which it was in force. A return to an earlier version
+//! brings back what was in force then, so phones and trunks log in as before.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strowger_core::ids::{Extension, TenantId};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::Site;
+use strowger_core::state::engine::store::{
+    EARLIER_SECRETS, account_secret, earlier_secret, look_up_secret, of_earlier_secret, secret_key,
+    webhook_secret,
+};
+use strowger_platform::secrets::Vault;
+use strowger_service::NodeContext;
+use strowger_site::kept::SecretOf;
+use strowger_site::range;
+
+use super::versions::Secret;
+
+/// Rows read at once.
+const PAGE: usize = 1_024;
+
+/// The secrets of an earlier version.
+pub(crate) struct Returning {
+    /// Those of trunks, look-ups and webhooks, and those of extensions that have another one now.
+    pub(crate) secrets: Vec<Secret>,
+    /// Lines for the list of changes.
+    pub(crate) lines: Vec<String>,
+}
+
+/// The secrets to be set aside when `new` takes the place of the site in force, which has this version. `changes` are
+/// the secrets that come with it.
+pub(crate) fn replaced(
+    context: &NodeContext,
+    new: &Site,
+    changes: &[Secret],
+    version: u64,
+) -> Vec<Secret> {
+    let present = context.state.read().site(&new.tenant).cloned();
+    let Some(present) = present else {
+        return Vec::new();
+    };
+    let rows = context.cluster.rows();
+    let kept = Kept {
+        vault: &context.vault,
+        rows: &*rows,
+        tenant: &new.tenant,
+    };
+    // The password of a trunk belongs to its account, and goes with it.
+    let moved = present.trunks.keys().filter(|trunk| {
+        let account = SecretOf::Trunk((*trunk).clone());
+        !account.has_same_place(&present, new)
+    });
+    let moved: BTreeSet<Extension> = moved.map(account_secret).collect();
+    let changed = changes.iter().filter_map(|(name, sealed)| {
+        let is_other = moved.contains(name) || !kept.is_present(name, name, sealed);
+        is_other.then(|| kept.set_aside(name, version)).flatten()
+    });
+    let with_new: BTreeSet<&Extension> = changes.iter().map(|(name, _)| name).collect();
+    let mut stay = names(new);
+    stay.retain(|name| !moved.contains(name));
+    let gone = names(&present).into_iter();
+    let gone = gone.filter(|name| !stay.contains(name) && !with_new.contains(name));
+    let gone = gone.filter_map(|name| kept.set_aside(&name, version));
+    changed.chain(gone).collect()
+}
+
+/// The secrets to be put in force with `earlier`, the site of this version.
+pub(crate) fn returning(context: &NodeContext, earlier: &Site, version: u64) -> Returning {
+    let rows = context.cluster.rows();
+    let kept = Kept {
+        vault: &context.vault,
+        rows: &*rows,
+        tenant: &earlier.tenant,
+    };
+    let present = context.state.read().site(&earlier.tenant).cloned();
+    let present = present.map(|site| names(&site)).unwrap_or_default();
+    let (secrets, changed) = kept.of_version(names(earlier), version);
+    let changed = changed.iter().filter(|name| present.contains(*name));
+    // Only extensions have names without blanks.
+    let (others, extensions): (Vec<&Extension>, Vec<&Extension>) =
+        changed.partition(|name| name.as_str().contains(' '));
+    let others = others.into_iter();
+    let mut lines: Vec<String> = others
+        .map(|name| format!("~ password of {name} changed"))
+        .collect();
+    let extensions = range::folded(extensions.into_iter().map(Extension::as_str)).join(", ");
+    if !extensions.is_empty() {
+        lines.push(format!("~ passwords of extensions {extensions} changed"));
+    }
+    Returning { secrets, lines }
+}
+
+/// The names under which the secrets of a site are kept.
+fn names(site: &Site) -> BTreeSet<Extension> {
+    let hosts = site.hosts_with_secret();
+    let extensions = site.extensions.keys().cloned();
+    let trunks = site.trunks.keys().map(account_secret);
+    let webhooks = site.webhooks.keys().map(webhook_secret);
+    let all = extensions.chain(trunks).chain(webhooks);
+    all.chain(hosts.keys().map(look_up_secret)).collect()
+}
+
+/// The secrets of a tenant, as they are kept.
+struct Kept<'a> {
+    vault: &'a Vault,
+    rows: &'a dyn RowsRead,
+    tenant: &'a TenantId,
+}
+
+impl Kept<'_> {
+    fn present(&self, name: &Extension) -> Option<Vec<u8>> {
+        self.rows.get(Table::Secret, &secret_key(self.tenant, name))
+    }
+
+    /// True if the secret `name` that is in force is the one that is sealed for the name `other`.
+    fn is_present(&self, name: &Extension, other: &Extension, sealed: &[u8]) -> bool {
+        let present = self.present(name);
+        let same = |present: &Vec<u8>| {
+            let present = (name, present.as_slice());
+            self.vault.is_same(self.tenant, present, (other, sealed))
+        };
+        present.as_ref().is_some_and(same)
+    }
+
+    /// The secret in force under the name for that of this version.
+    fn set_aside(&self, name: &Extension, version: u64) -> Option<Secret> {
+        let sealed = self.present(name)?;
+        let aside = earlier_secret(name, version);
+        let sealed = self.vault.rename(self.tenant, (name, &aside), &sealed)?;
+        Some((aside, sealed))
+    }
+
+    /// The secrets of these names that were in force with a version, and the names of those that are others now. Those
+    /// of extensions are left out that are the same.
+    fn of_version(
+        &self,
+        names: BTreeSet<Extension>,
+        version: u64,
+    ) -> (Vec<Secret>, Vec<Extension>) {
+        let aside = self.aside_since(version);
+        let (mut secrets, mut changed) = (Vec::new(), Vec::new());
+        for name in names {
+            let earlier = aside.get(&name);
+            let earlier = earlier.filter(|(aside, sealed)| !self.is_present(&name, aside, sealed));
+            if let Some((aside, sealed)) = earlier {
+                let sealed = self.vault.rename(self.tenant, (aside, &name), sealed);
+                secrets.extend(sealed.map(|sealed| (name.clone(), sealed)));
+                changed.push(name);
+            } else if name.as_str().contains(' ') && aside.contains_key(&name) {
+                // The account or host has changed without its secret, which would be dropped with it. If none was set
+                // aside, the one in force stays, unless it is for another account or host.
+                secrets.extend(self.present(&name).map(|sealed| (name, sealed)));
+            }
+        }
+        (secrets, changed)
+    }
+
+    /// The secrets that were in force with a version and were set aside since, by name, each with the name under
+    /// which it is kept now.
+    fn aside_since(&self, version: u64) -> BTreeMap<Extension, Secret> {
+        let prefix = secret_key(self.tenant, &Extension::from(EARLIER_SECRETS));
+        let mut found = BTreeMap::new();
+        let mut after: Option<Vec<u8>> = None;
+        loop {
+            let page = self
+                .rows
+                .scan(Table::Secret, &prefix, after.as_deref(), PAGE);
+            let Some((last, _)) = page.last() else {
+                return found;
+            };
+            after = Some(last.clone());
+            for (key, sealed) in page {
+                let key = std::str::from_utf8(&key).ok();
+                let aside = key.and_then(|key| Some(key.split_once('\0')?.1));
+                let of = aside.and_then(|aside| Some((aside, of_earlier_secret(aside)?)));
+                // The first one from that version on was in force with it: they come in the order of versions.
+                if let Some((aside, (name, last))) = of
+                    && last >= version
+                {
+                    let secret = (Extension::from(aside), sealed);
+                    found.entry(name).or_insert(secret);
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::ports::Row;
+
+    use super::*;
+    use strowger_platform::secrets::Credentials;
+
+    #[derive(Default)]
+    struct Rows(BTreeMap<Vec<u8>, Vec<u8>>);
+
+    impl RowsRead for Rows {
+        fn get(&self, _: Table, key: &[u8]) -> Option<Vec<u8>> {
+            self.0.get(key).cloned()
+        }
+
+        fn scan(&self, _: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
+            let all = self.0.iter().filter(|(key, _)| key.starts_with(prefix));
+            let rest = all.filter(|(key, _)| after.is_none_or(|after| key.as_slice() > after));
+            let rows = rest.take(limit);
+            rows.map(|(key, value)| (key.clone(), value.clone()))
+                .collect()
+        }
+    }
+
+    #[test]
+    fn each_version_has_the_passwords_it_had() {
+        let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
+        let (tenant, extension) = (TenantId::from("t"), Extension::from("1020"));
+        let mut rows = Rows::default();
+        // The passwords of the versions 1 to 4. In the third one the extension is not there.
+        let versions = [Some("a"), Some("b"), None, Some("c")];
+        for (version, password) in (0..).zip(versions) {
+            let kept = Kept {
+                vault: &vault,
+                rows: &rows,
+                tenant: &tenant,
+            };
+            let aside = kept.set_aside(&extension, version);
+            let key = secret_key(&tenant, &extension);
+            rows.0.remove(&key);
+            let sealed = password.map(|word| vault.seal(&tenant, &extension, "t.example", word));
+            rows.0.extend(sealed.map(|sealed| (key, sealed)));
+            let aside = aside.map(|(name, sealed)| (secret_key(&tenant, &name), sealed));
+            rows.0.extend(aside);
+        }
+        let kept = Kept {
+            vault: &vault,
+            rows: &rows,
+            tenant: &tenant,
+        };
+        for (version, password) in [(1, Some("a")), (2, Some("b")), (4, None)] {
+            let all = BTreeSet::from([extension.clone()]);
+            let (secrets, changed) = kept.of_version(all, version);
+            let opened = secrets.first().map(|(name, sealed)| {
+                let opened = vault.open(&tenant, name, sealed);
+                opened.expect("sealed under its own name")
+            });
+            let wanted = password.map(|word| Credentials::of("1020", "t.example", word));
+            assert!(opened == wanted, "version {version}");
+            assert_eq!(changed.len(), secrets.len());
+        }
+    }
+}

@@ -1,0 +1,583 @@
+//! Sites: validated with file and line, compared, sealed, distributed and put in force.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use axum::Json;
+use axum::extract::{Query, State};
+use base64::Engine as _;
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::acd::agent::AgentState;
+use strowger_core::call::CallRow;
+use strowger_core::ids::{Extension, TenantId};
+use strowger_core::ports::Table;
+use strowger_core::site::Site;
+use strowger_core::state::command::{Command, Reply, SiteApply};
+use strowger_core::state::engine::store::{
+    account_secret, look_up_secret, secret_key, site_key, webhook_secret,
+};
+use strowger_core::state::{SiteRow, decode_row};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::secrets::{Credentials, password};
+use strowger_service::commit::{applied, commit, defect};
+use strowger_service::error::{Body, Refused};
+use strowger_service::security::principal::about;
+use strowger_service::{NodeContext, tenant};
+use strowger_site as site;
+use strowger_site::diff::{self, Difference, difference};
+use strowger_site::{SiteRead, sources, warnings};
+use strowger_speech::tts::of_site::SiteVoice;
+
+use super::{edits, files, secret_history};
+use crate::api::cluster::host_checks::{Named, addresses_fit};
+use crate::api::ivr::tts::site_voice;
+use crate::limits;
+
+type Shared = State<Arc<NodeContext>>;
+type Answer<T> = Result<Json<T>, Refused>;
+
+/// How the warning about the messages in removed voicemail boxes begins.
+pub(crate) const VOICEMAIL_WARNING: &str = "removed voicemail boxes contain";
+
+/// Validates a site file, returns the diff and, unless this is a dry run, applies it.
+#[utoipa::path(post, path = "/v1/site", request_body = api::SiteUpload,
+    responses((status = 200, body = api::SiteChange), (status = 422, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
+pub async fn upload(
+    State(context): Shared,
+    Body(mut upload): Body<api::SiteUpload>,
+) -> Answer<api::SiteChange> {
+    let (dry_run, file) = (upload.dry_run, upload.file.clone());
+    await_version(&context, upload.base.unwrap_or(0)).await;
+    let lacking = files::stand_in(&context, &mut upload);
+    let (base, imported) = in_force(&context);
+    check_base(upload.base, base)?;
+    let voice = site_voice(&context);
+    let reading = tokio::task::spawn_blocking(move || read(&upload, &imported, &voice));
+    let read = reading.await.map_err(|error| defect(&error))??;
+    submit(
+        &context,
+        read,
+        Submission {
+            file,
+            base,
+            dry_run,
+            lacking,
+            is_edit: false,
+        },
+    )
+    .await
+}
+
+/// Waits briefly for this node to apply a version that the client may have seen on another.
+pub(crate) async fn await_version(context: &NodeContext, version: u64) {
+    applied(context, |state| {
+        state.sites.values().all(|row| row.version >= version)
+    })
+    .await;
+}
+
+/// Rejects a stale base version early. The state machine repeats the check when it applies the change.
+pub(crate) fn check_base(base: Option<u64>, active: u64) -> Result<(), Fault> {
+    let Some(base) = base.filter(|base| *base != active) else {
+        return Ok(());
+    };
+    let what =
+        format!("the change is based on site version {base}, but version {active} is active");
+    Err(Fault::new(
+        code::REFUSED,
+        what,
+        "fetch the active configuration and repeat the change",
+    ))
+}
+
+/// The circumstances of a validated site.
+pub(crate) struct Submission {
+    pub(crate) file: String,
+    pub(crate) base: u64,
+    pub(crate) dry_run: bool,
+    pub(crate) lacking: files::Lacking,
+    /// An edit's diff is short enough for the audit log.
+    pub(crate) is_edit: bool,
+}
+
+/// Compares a validated site with the active one and, unless this is a dry run, commits it.
+pub(crate) async fn submit(
+    context: &Arc<NodeContext>,
+    mut read: SiteRead,
+    submission: Submission,
+) -> Answer<api::SiteChange> {
+    let Submission {
+        file,
+        base,
+        dry_run,
+        lacking,
+        is_edit,
+    } = submission;
+    only_tenant(context, &read.site.tenant)?;
+    // The keys of level 2 are gated by their values, in `apply` below.
+    let active = context.state.read().meta.feature_level.max(2);
+    if let Some(key) = read.newest_key.as_ref().filter(|key| key.level > active) {
+        let fault = inactive_level(&format!("`{}`", key.name), key.level);
+        return Err(Refused(fault.at(key.place.clone())));
+    }
+    keep_realm(context, &mut read.site);
+    lacking.check(&read.site)?;
+    let named = Named {
+        file: &file,
+        text: &read.text,
+    };
+    addresses_fit(context, &read.site, Some(named)).await?;
+    let mut plan = plan(context, &read.site, base);
+    plan.warnings.extend_from_slice(&read.ineffective);
+    plan.name_phones(context, &read.site);
+    plan.warn_of_voicemail(context, &read.site);
+    let (secrets, generated) = sealed(context, &read);
+    plan.name_passwords(context, &read, &secrets);
+    if dry_run || (secrets.is_empty() && is_in_force(context, &read)) {
+        return Ok(Json(plan.change(plan.base, true, Vec::new())));
+    }
+    if is_edit {
+        about(&format!(
+            "version {}: {}",
+            base + 1,
+            plan.difference.lines.join("; ")
+        ));
+    }
+    for bytes in read.blobs.values() {
+        let put = context.blobs.store().put(bytes).await;
+        put.map_err(|error| Fault::new(code::DATA_FOLDER, error.to_string(), "free disk space"))?;
+    }
+    apply(context, plan, read.site, read.text, secrets, generated).await
+}
+
+/// Lets the passwords hold that were made for the site in force, whatever domain the new one has.
+fn keep_realm(context: &NodeContext, new: &mut Site) {
+    let state = context.state.read();
+    if let Some(row) = state.sites.get(&new.tenant) {
+        new.keep_realm(&row.site);
+    }
+}
+
+/// True if the site and its text are those in force.
+fn is_in_force(context: &NodeContext, read: &SiteRead) -> bool {
+    let state = context.state.read();
+    let row = state.sites.get(&read.site.tenant);
+    row.is_some_and(|row| *row.site == read.site && row.text == read.text)
+}
+
+/// The version in force, and the extensions imported into it. A change is worked out from both,
+/// so it is refused if the version has changed by the time of the commit.
+pub(crate) fn in_force(context: &NodeContext) -> (u64, site::import::Imported) {
+    let row = context.state.read().sites.values().next().cloned();
+    row.map_or_else(Default::default, |row| {
+        (row.version, site::import::imported(&row.site, &row.text))
+    })
+}
+
+fn read(
+    upload: &api::SiteUpload,
+    imported: &site::import::Imported,
+    voice: &SiteVoice,
+) -> Result<SiteRead, Fault> {
+    let attachments = attachments(upload)?;
+    let read = site::read_aloud(&upload.file, &upload.text, &attachments, imported, voice);
+    let read = read.map_err(|mistakes| *mistakes.first)?;
+    voice.unfinished().map_or(Ok(read), Err)
+}
+
+/// The files that came with a site, by their path in it.
+pub(crate) fn attachments(upload: &api::SiteUpload) -> Result<BTreeMap<String, Vec<u8>>, Fault> {
+    if upload.attachments.len() > limits::SITE_ATTACHMENTS_MAX {
+        let next = format!("use at most {}", limits::SITE_ATTACHMENTS_MAX);
+        return Err(Fault::new(code::SITE_ATTACHMENT, "too many files", next));
+    }
+    let base64 = base64::engine::general_purpose::STANDARD;
+    let mut attachments = BTreeMap::new();
+    for (path, text) in &upload.attachments {
+        let bytes = base64.decode(text).map_err(|error| {
+            let what = format!("\"{path}\" is not valid base64: {error}");
+            Fault::new(
+                code::BAD_REQUEST,
+                what,
+                "encode it with the standard alphabet",
+            )
+        })?;
+        attachments.insert(path.clone(), bytes);
+    }
+    Ok(attachments)
+}
+
+/// Refuses a second tenant: commands do not name one yet.
+pub(crate) fn only_tenant(context: &NodeContext, wanted: &TenantId) -> Result<(), Refused> {
+    match tenant(&context.state.read()) {
+        Some(known) if known != *wanted => {
+            let what = format!("this cluster serves tenant {known}, not {wanted}");
+            Err(Refused(Fault::new(
+                code::REFUSED,
+                what,
+                "use the current tenant name",
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// A warning if the site sends e-mails, and this node knows no mail server.
+pub(crate) fn unsent(context: &NodeContext, site: &Site) -> Option<String> {
+    let is_mute = context.without_mail.load(Ordering::Relaxed);
+    is_mute.then(|| warnings::unsent(site)).flatten()
+}
+
+/// The consequences of applying a site now.
+pub(crate) struct Plan {
+    base: u64,
+    /// The earlier version that is put in force again.
+    rollback: Option<u64>,
+    difference: Difference,
+    calls: u64,
+    agents: u64,
+    /// Things in the site that may do harm.
+    warnings: Vec<String>,
+}
+
+pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> Plan {
+    let state = context.state.read();
+    let row = state.sites.get(&new.tenant);
+    let difference = difference(row.map(|row| &*row.site), new);
+    let touched = |call: &&CallRow| {
+        let queue = call
+            .visit
+            .as_ref()
+            .is_some_and(|v| difference.queues.contains(&v.queue));
+        let agent = call
+            .agent
+            .as_ref()
+            .is_some_and(|agent| difference.agents.contains(agent));
+        let caller = call.from.extension.as_ref();
+        queue || agent || caller.is_some_and(|one| difference.extensions.contains(one))
+    };
+    let of_tenant = state
+        .calls
+        .values()
+        .filter(|call| call.tenant == new.tenant);
+    let calls = of_tenant.filter(touched).count();
+    let agents = state
+        .agents
+        .values()
+        .filter(|agent| agent.tenant == new.tenant && difference.agents.contains(&agent.id))
+        .filter(|agent| state.agent_state(agent) != AgentState::SignedOut)
+        .count();
+    let mut warnings = warnings::warnings(new);
+    warnings.extend(sources::doubts(&state, new));
+    warnings.extend(unsent(context, new));
+    Plan {
+        base,
+        rollback: None,
+        calls: u64::try_from(calls).unwrap_or(u64::MAX),
+        agents: u64::try_from(agents).unwrap_or(u64::MAX),
+        difference,
+        warnings,
+    }
+}
+
+impl Plan {
+    /// Adds the phones that lose extensions with a new site. If an earlier version returns, they
+    /// keep them.
+    fn name_phones(&mut self, context: &NodeContext, new: &Site) {
+        let state = context.state.read();
+        let phones = state.phones.values().map(|row| &row.spec);
+        self.difference.lines.extend(diff::phones(phones, new));
+    }
+
+    fn warn_of_voicemail(&mut self, context: &NodeContext, new: &Site) {
+        let state = context.state.read();
+        let count = state
+            .orphaned_messages(new)
+            .filter(|row| row.is_message())
+            .count();
+        let fate = if state.has_level(2) {
+            "they are retained for `mailbox_days`, and `strowger site rollback` restores them"
+        } else {
+            "they are deleted, because not all nodes are upgraded"
+        };
+        if count > 0 {
+            self.warnings
+                .push(format!("{VOICEMAIL_WARNING} {count} message(s): {fate}"));
+        }
+    }
+
+    /// Adds the trunks and extensions that get another password with a new site.
+    fn name_passwords(&mut self, context: &NodeContext, new: &SiteRead, secrets: &[Secret]) {
+        let changed: BTreeSet<&Extension> = secrets.iter().map(|(name, _)| name).collect();
+        let state = context.state.read();
+        if let Some(row) = state.sites.get(&new.site.tenant) {
+            let lines = diff::passwords(&row.site, new, |name| changed.contains(name));
+            self.difference.lines.extend(lines);
+        }
+    }
+
+    fn change(
+        &self,
+        version: u64,
+        dry_run: bool,
+        generated: Vec<api::GeneratedSecret>,
+    ) -> api::SiteChange {
+        api::SiteChange {
+            version,
+            dry_run,
+            diff: self.difference.lines.clone(),
+            calls_affected: self.calls,
+            agents_affected: self.agents,
+            generated,
+            warnings: self.warnings.clone(),
+        }
+    }
+}
+
+/// A sealed password, and the name under which it is kept.
+pub(crate) type Secret = (Extension, Vec<u8>);
+
+pub(crate) type Sealed = (Vec<Secret>, Vec<api::GeneratedSecret>);
+
+/// Seals new and changed passwords, those of accounts at carriers and of look-ups as well, and generates
+/// missing ones.
+pub(crate) fn sealed(context: &NodeContext, read: &SiteRead) -> Sealed {
+    let rows = context.cluster.rows();
+    let (tenant, realm) = (&read.site.tenant, read.site.realm());
+    let known = |extension: &Extension| context.vault.credentials(&*rows, tenant, extension);
+    let mut secrets = Vec::new();
+    for (extension, word) in &read.passwords {
+        if known(extension).as_deref() != Some(&Credentials::of(extension.as_str(), realm, word)) {
+            let sealed = context.vault.seal(tenant, extension, realm, word);
+            secrets.push((extension.clone(), sealed));
+        }
+    }
+    for (trunk, word) in &read.accounts {
+        if context
+            .vault
+            .account_password(&*rows, tenant, trunk)
+            .as_ref()
+            != Some(word)
+        {
+            let sealed = context.vault.seal_account(tenant, trunk, word);
+            secrets.push((account_secret(trunk), sealed));
+        }
+    }
+    for (look_up, word) in &read.look_ups {
+        let Some(host) = read.site.host_of(look_up) else {
+            continue;
+        };
+        let (name, place) = (look_up_secret(look_up), (look_up, &host));
+        let kept = rows.get(Table::Secret, &secret_key(tenant, &name));
+        let kept = kept.and_then(|kept| context.vault.open_look_up(tenant, place, &kept));
+        if kept.as_ref() != Some(word) {
+            let sealed = context.vault.seal_look_up(tenant, place, word);
+            secrets.push((name, sealed));
+        }
+    }
+    for (webhook, word) in &read.webhooks {
+        let Some(spec) = read.site.webhooks.get(webhook) else {
+            continue;
+        };
+        let place = (webhook, spec.url.as_str());
+        if context.vault.webhook_secret(&*rows, tenant, place).as_ref() != Some(word) {
+            let sealed = context.vault.seal_webhook(tenant, place, word);
+            secrets.push((webhook_secret(webhook), sealed));
+        }
+    }
+    let lacking = read
+        .generated
+        .iter()
+        .filter(|one| known(one).is_none_or(|credentials| credentials.realm != realm));
+    let mut generated = Vec::new();
+    for extension in lacking {
+        let word = password();
+        secrets.push((
+            extension.clone(),
+            context.vault.seal(tenant, extension, realm, &word),
+        ));
+        let extension = extension.to_string();
+        generated.push(api::GeneratedSecret {
+            extension,
+            password: word,
+        });
+    }
+    (secrets, generated)
+}
+
+pub(crate) async fn apply(
+    context: &NodeContext,
+    plan: Plan,
+    site: Site,
+    text: String,
+    mut secrets: Vec<Secret>,
+    generated: Vec<api::GeneratedSecret>,
+) -> Answer<api::SiteChange> {
+    let replaced = secret_history::replaced(context, &site, &secrets, plan.base);
+    secrets.extend(replaced);
+    let blobs: BTreeSet<_> = site.blobs.keys().copied().collect();
+    if !context.blobs.spread(&context.cluster, &blobs).await {
+        let what = "cannot replicate the site's audio files to a quorum of nodes";
+        return Err(Refused(Fault::new(
+            code::BLOB_MAJORITY,
+            what,
+            "start the nodes that are down",
+        )));
+    }
+    let site = SiteApply {
+        times: strowger_dialplan::business_hours::times(&site, context.now()),
+        site: Arc::new(site),
+        text,
+        base: plan.base,
+        secrets,
+    };
+    let has_level_2 = context.state.read().has_level(2);
+    if let Some(key) = site.site.level_2_key().filter(|_| !has_level_2) {
+        return Err(Refused(inactive_level(key, 2)));
+    }
+    let command = match plan.rollback {
+        Some(version) if has_level_2 => Command::SiteRollback { site, version },
+        Some(_) => Command::SiteReturned(site),
+        None => Command::SiteApply(site),
+    };
+    match commit(context, &command, limits::SITE_COMMIT_DEADLINE).await? {
+        Reply::Site { version } => {
+            await_version(context, version).await;
+            Ok(Json(plan.change(version, false, generated)))
+        }
+        other => Err(Refused(defect(&format!("unexpected reply {other:?}")))),
+    }
+}
+
+fn inactive_level(key: &str, level: u32) -> Fault {
+    let what = format!("{key} requires feature level {level}, which is not active yet");
+    Fault::new(code::REFUSED, what, "upgrade all nodes first")
+}
+
+/// Site configuration query parameters.
+#[derive(Debug, Deserialize, utoipa::IntoParams)]
+pub struct Part {
+    /// Path of a referenced file, as written in the site file. Defaults to the site file itself.
+    file: Option<String>,
+}
+
+/// Returns the active site configuration, with the site file or a file that it references.
+#[utoipa::path(get, path = "/v1/site", params(Part),
+    responses((status = 200, body = api::SiteVersion), (status = 404, body = api::ErrorBody),
+        (status = 503, body = api::ErrorBody)))]
+pub async fn current(State(context): Shared, Query(part): Query<Part>) -> Answer<api::SiteVersion> {
+    let row = context.state.read().sites.values().next().cloned();
+    let row =
+        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    let mut shown = version(&row, row.version, part.file.is_none());
+    if let Some(path) = part.file {
+        shown.content = Some(files::content(&context, &row.site, &path).await?);
+    }
+    Ok(Json(shown))
+}
+
+/// Lists site configuration versions, newest first.
+#[utoipa::path(get, path = "/v1/site/history", responses((status = 200, body = [api::SiteVersion])))]
+pub async fn history(State(context): Shared) -> Answer<Vec<api::SiteVersion>> {
+    let current = context.state.read().sites.values().next().cloned();
+    let Some(current) = current else {
+        return Ok(Json(Vec::new()));
+    };
+    let rows = context.cluster.rows();
+    let list = tokio::task::spawn_blocking(move || {
+        let numbers = (1..=current.version).rev().take(limits::PAGE_MAX);
+        let stored = numbers.filter_map(|number| {
+            decode_row::<SiteRow>(&rows.get(Table::Site, &site_key(&current.site.tenant, number))?)
+        });
+        stored
+            .map(|row| version(&row, current.version, false))
+            .collect()
+    });
+    Ok(Json(list.await.map_err(|error| defect(&error))?))
+}
+
+fn version(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
+    api::SiteVersion {
+        version: row.version,
+        applied_at: row.applied_at.rfc3339(),
+        hash: blake3::hash(row.text.as_bytes()).to_hex().to_string(),
+        text: with_text.then(|| row.text.clone()),
+        files: match with_text {
+            true => row.site.files.keys().cloned().collect(),
+            false => Vec::new(),
+        },
+        content: None,
+        current: row.version == current,
+    }
+}
+
+/// Rollback target.
+#[derive(Debug, Deserialize, utoipa::ToSchema)]
+pub struct Rollback {
+    /// Version to restore. Defaults to the previous version.
+    version: Option<u64>,
+    /// Fail with 409 unless this version is active.
+    base: Option<u64>,
+}
+
+/// Rolls back the site configuration by applying an earlier version as a new one.
+#[utoipa::path(post, path = "/v1/site/rollback", request_body = Rollback,
+    responses((status = 200, body = api::SiteChange), (status = 404, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody)))]
+pub async fn rollback(
+    State(context): Shared,
+    Body(wish): Body<Rollback>,
+) -> Answer<api::SiteChange> {
+    await_version(&context, wish.base.unwrap_or(0)).await;
+    let active = edits::active(&context)?;
+    let (tenant, base) = (active.site.tenant.clone(), active.version);
+    check_base(wish.base, base)?;
+    let imported = site::import::imported(&active.site, &active.text);
+    let version = wish.version.unwrap_or(base.saturating_sub(1));
+    let row = context
+        .cluster
+        .rows()
+        .get(Table::Site, &site_key(&tenant, version));
+    let row = row.and_then(|value| decode_row::<SiteRow>(&value));
+    let row = row.ok_or_else(|| Refused::not_found(format!("site version {version}")))?;
+    let mut site = Site::clone(&row.site);
+    site::import::carry_over(&mut site, &imported)?;
+    keep_realm(&context, &mut site);
+    let returning = secret_history::returning(&context, &site, version);
+    edits::permit_rollback(
+        &context,
+        &active,
+        (&site, &row.text),
+        !returning.lines.is_empty(),
+    )
+    .await?;
+    addresses_fit(&context, &site, None).await?;
+    let phones = site.extensions.iter();
+    let phones = phones.filter(|(_, spec)| spec.contact.is_none());
+    let mut lacking: BTreeSet<Extension> = phones.map(|(one, _)| one.clone()).collect();
+    for (extension, _) in &returning.secrets {
+        lacking.remove(extension);
+    }
+    let read = SiteRead {
+        ineffective: Vec::new(),
+        newest_key: None,
+        generated: lacking,
+        text: row.text,
+        site,
+        passwords: BTreeMap::new(),
+        accounts: BTreeMap::new(),
+        look_ups: BTreeMap::new(),
+        webhooks: BTreeMap::new(),
+        blobs: BTreeMap::new(),
+    };
+    let mut plan = plan(&context, &read.site, base);
+    plan.rollback = Some(version);
+    plan.difference.lines.extend(returning.lines);
+    let (mut secrets, generated) = sealed(&context, &read);
+    secrets.extend(returning.secrets);
+    let Json(change) = apply(&context, plan, read.site, read.text, secrets, generated).await?;
+    edits::redact(change, &active.site)
+}

@@ -1,0 +1,329 @@
+//! The HTML report, as a page with filters and as a file.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::extract::{Query, State};
+use axum::http::uri::Authority;
+use axum::http::{HeaderMap, header};
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use strowger_api as api;
+use strowger_core::ivr::speech::Language;
+use strowger_core::time::TimeMs;
+use strowger_document::{Cell, Document, Field, Form};
+use strowger_reporting::format::{translator, url};
+use strowger_reporting::overview::{self, Request};
+use strowger_reporting::statements::language_of;
+use strowger_service::NodeContext;
+use strowger_service::commit::defect;
+use strowger_service::error::Refused;
+use strowger_service::security::principal::{Bearer, scope};
+use strowger_statistics::{By, Of, period, written};
+
+use super::statements::sees_costs;
+use crate::api::call::cdrs::zone;
+
+type Shared = State<Arc<NodeContext>>;
+
+/// HTML report parameters. Empty values are ignored.
+#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
+#[serde(default)]
+pub struct Selection {
+    /// `today` (default), `yesterday`, `last-week`, `this-month`, `7d`, a date, a month, or a range `A..B`.
+    period: String,
+    /// First day, instead of `period`.
+    first: String,
+    /// Last day, inclusive. Defaults to today.
+    last: String,
+    /// Chart interval: `quarter`, `hour` or `day`. The default depends on the period.
+    by: String,
+    /// Only this queue.
+    queue: String,
+    /// Only this client.
+    client: String,
+    /// `en` or `zh`.
+    language: String,
+}
+
+impl Selection {
+    fn period(&self) -> String {
+        let last = given(&self.last).unwrap_or("today");
+        match (given(&self.period), given(&self.first)) {
+            (Some(period), _) => period.to_owned(),
+            (None, Some(first)) => format!("{first}..{last}"),
+            (None, None) => last.to_owned(),
+        }
+    }
+
+    fn link(&self, path: &str, period: &str, by: &str, language: Language) -> String {
+        let (queue, client) = (self.queue.as_str(), self.client.as_str());
+        url(
+            path,
+            [
+                ("period", period),
+                ("by", by),
+                ("queue", queue),
+                ("client", client),
+                ("language", language.as_str()),
+            ],
+        )
+    }
+}
+
+fn given(text: &str) -> Option<&str> {
+    Some(text).filter(|text| !text.is_empty())
+}
+
+/// Exports a period's report as a self-contained HTML file with SVG charts.
+#[utoipa::path(get, path = "/v1/reports/html", params(Selection),
+    responses((status = 200, content_type = "text/html", description = "The report"),
+        (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody)))]
+pub async fn file(
+    State(context): Shared,
+    Query(selection): Query<Selection>,
+    headers: HeaderMap,
+) -> Result<Response, Refused> {
+    let language = language(&context, &selection.language, &headers)?;
+    let origin = overview::public_origin(&context.state.read()).or_else(|| origin_of(&headers));
+    let document = build(&context, &selection, language, origin).await?;
+    let attachment = [(
+        header::CONTENT_DISPOSITION,
+        "attachment; filename=\"report.html\"",
+    )];
+    Ok((attachment, respond(document, None).await?).into_response())
+}
+
+/// Shows a period's report in the browser.
+pub async fn page(
+    State(context): Shared,
+    Query(selection): Query<Selection>,
+    headers: HeaderMap,
+) -> Result<Response, Refused> {
+    let language = language(&context, &selection.language, &headers)?;
+    let t = translator(language);
+    let (mut document, error) =
+        match build(&context, &selection, language, Some(String::new())).await {
+            Ok(document) => (document, None),
+            Err(error) => {
+                let title = t("Report", "报表").to_owned();
+                (
+                    Document {
+                        title,
+                        language: t("en", "zh-CN"),
+                        ..Document::default()
+                    },
+                    Some(error),
+                )
+            }
+        };
+    document.navigation = navigation(language, |other| {
+        selection.link("/reports", &selection.period(), &selection.by, other)
+    });
+    document.form = Some(form(&context, &selection, language));
+    respond(document, error).await
+}
+
+async fn build(
+    context: &Arc<NodeContext>,
+    selection: &Selection,
+    language: Language,
+    origin: Option<String>,
+) -> Result<Document, Refused> {
+    let text = selection.period();
+    let period = period::parse(&text, context.now(), &zone(context)).ok_or_else(|| {
+        Refused::bad_request(
+            format!("invalid period \"{text}\""),
+            &format!("use {}", period::FORMS),
+        )
+    })?;
+    let by = match selection.by.as_str() {
+        "" => None,
+        "quarter" => Some(By::Quarter),
+        "hour" => Some(By::Hour),
+        "day" => Some(By::Day),
+        other => {
+            let what = format!("invalid interval \"{other}\"");
+            return Err(Refused::bad_request(what, "use quarter, hour or day"));
+        }
+    };
+    let resolve = |of: Of, word: &str| -> Result<Option<String>, Refused> {
+        let known = visible(context, of);
+        match context.named(of, given(word))? {
+            Some(name) if !known.contains(&name) => Err(Refused::unknown(
+                of.as_str(),
+                &name,
+                known.iter().map(String::as_str),
+            )),
+            name => Ok(name),
+        }
+    };
+    let request = Request {
+        period,
+        by,
+        queue: resolve(Of::Queue, &selection.queue)?,
+        client: resolve(Of::Client, &selection.client)?,
+        scope: scope(),
+        sees_costs: sees_costs(),
+        sees_segments: Bearer::present()?.sees_names(),
+        language,
+        origin,
+    };
+    let next = "choose a shorter period, a longer interval or one queue";
+    overview::build(context, request)
+        .await
+        .map_err(|what| Refused::bad_request(what, next))
+}
+
+/// The queues or clients in the bearer's scope.
+fn visible(context: &NodeContext, of: Of) -> Vec<String> {
+    let (scope, state) = (scope(), context.state.read());
+    let names = strowger_statistics::subjects(&state, of)
+        .into_iter()
+        .map(|(_, name)| name);
+    names
+        .filter(|name| scope.sees_figures(&state, of, name))
+        .collect()
+}
+
+fn form(context: &NodeContext, selection: &Selection, language: Language) -> Form {
+    let (t, zone, period) = (translator(language), zone(context), selection.period());
+    let presets = [
+        ("today", t("Today", "今天")),
+        ("yesterday", t("Yesterday", "昨天")),
+        ("this-week", t("This week", "本周")),
+        ("last-week", t("Last week", "上周")),
+        ("this-month", t("This month", "本月")),
+        ("last-month", t("Last month", "上月")),
+    ];
+    let mut presets = presets
+        .map(|(period, label)| {
+            Cell::link(
+                label,
+                Some(selection.link("/reports", period, "", language)),
+            )
+        })
+        .to_vec();
+    let download = selection.link("/v1/reports/html", &period, &selection.by, language);
+    presets.push(Cell::link(
+        t("Download this report", "下载本报表"),
+        Some(download),
+    ));
+    let day = |at: TimeMs| written(at, &zone, "%Y-%m-%d");
+    let (first, last) = match period::parse(&period, context.now(), &zone) {
+        Some((from, to)) => (day(from), day(to.before(1))),
+        None => (selection.first.clone(), selection.last.clone()),
+    };
+    let intervals = [
+        ("", t("Automatic", "自动")),
+        ("quarter", t("15 minutes", "15 分钟")),
+        ("hour", t("Hour", "小时")),
+        ("day", t("Day", "天")),
+    ];
+    let mut fields = vec![
+        Field::new("hidden", "language", "", language.as_str()),
+        Field::new("date", "first", t("First day", "开始日期"), &first),
+        Field::new("date", "last", t("Last day", "结束日期"), &last),
+        Field {
+            options: intervals
+                .map(|(value, label)| (value.to_owned(), label.to_owned()))
+                .into(),
+            ..Field::new("select", "by", t("Interval", "时段"), &selection.by)
+        },
+    ];
+    for (of, label, value) in [
+        (Of::Queue, t("Queue", "技能组"), &selection.queue),
+        (Of::Client, t("Client", "委托方"), &selection.client),
+    ] {
+        let mut options = vec![(String::new(), t("All", "全部").to_owned())];
+        options.extend(
+            visible(context, of)
+                .into_iter()
+                .map(|name| (name.clone(), name)),
+        );
+        if options.len() > 1 {
+            fields.push(Field {
+                options,
+                ..Field::new("select", of.as_str(), label, value)
+            });
+        }
+    }
+    Form {
+        presets,
+        fields,
+        submit: t("Show", "查询"),
+    }
+}
+
+/// The requested language, else the browser's, else that of the site's country.
+pub(crate) fn language(
+    context: &NodeContext,
+    word: &str,
+    headers: &HeaderMap,
+) -> Result<Language, Refused> {
+    if word.is_empty() {
+        let accepted = headers.get(header::ACCEPT_LANGUAGE);
+        let preferred = accepted.and_then(|value| Language::parse(value.to_str().ok()?.get(..2)?));
+        return Ok(preferred.unwrap_or_else(|| language_of(&context.state.read())));
+    }
+    Language::parse(word).ok_or_else(|| {
+        Refused::bad_request(format!("unsupported language \"{word}\""), "use en or zh")
+    })
+}
+
+/// Links to the supervisor's pages. `translated` gives the current page's URL in another language.
+pub(crate) fn navigation(language: Language, translated: impl Fn(Language) -> String) -> Vec<Cell> {
+    let t = translator(language);
+    let page = |path| Some(url(path, [("language", language.as_str())]));
+    let other = if language == Language::En {
+        Language::Zh
+    } else {
+        Language::En
+    };
+    vec![
+        Cell::link(t("Report", "报表"), page("/reports")),
+        Cell::link(t("Call history", "通话记录"), page("/reports/calls")),
+        Cell::link(t("Reviews", "质检"), Some("/review".to_owned())),
+        Cell::link(t("Wallboard", "监控大屏"), Some("/wall".to_owned())),
+        Cell::link(t("Account", "账户"), Some("/account".to_owned())),
+        Cell::link(t("中文", "English"), Some(translated(other))),
+    ]
+}
+
+/// Renders a page. An error appears on it and sets the status, so that the reader can correct the form.
+pub(crate) async fn respond(
+    mut document: Document,
+    error: Option<Refused>,
+) -> Result<Response, Refused> {
+    document.warnings.extend(
+        error
+            .iter()
+            .map(|Refused(fault)| format!("{}; {}", fault.what, fault.next)),
+    );
+    let status = error
+        .map(|error| error.into_response().status())
+        .unwrap_or_default();
+    let html = tokio::task::spawn_blocking(move || document.html()).await;
+    let html = html
+        .map_err(|error| defect(&error))?
+        .map_err(|error| defect(&error))?;
+    let headers = [
+        (header::CONTENT_TYPE, strowger_document::MEDIA_TYPE),
+        (header::CONTENT_SECURITY_POLICY, strowger_document::POLICY),
+        (header::CACHE_CONTROL, "no-store"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ];
+    Ok((status, headers, html).into_response())
+}
+
+/// The origin at which the client reached this node. Only loopback is served without TLS.
+fn origin_of(headers: &HeaderMap) -> Option<String> {
+    let authority: Authority = headers.get(header::HOST)?.to_str().ok()?.parse().ok()?;
+    let host = authority.host().trim_matches(['[', ']']);
+    let is_loopback =
+        host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+    Some(format!(
+        "{}://{authority}",
+        if is_loopback { "http" } else { "https" }
+    ))
+}

@@ -1,0 +1,48 @@
+//! Trunks and the state of their destinations.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, State};
+use strowger_api as api;
+use strowger_service::error::Refused;
+use strowger_service::{NodeContext, view};
+
+use super::named::one;
+
+type Shared = State<Arc<NodeContext>>;
+type One<T> = Result<Json<T>, Refused>;
+
+/// Lists trunks.
+#[utoipa::path(get, path = "/v1/trunks", responses((status = 200, body = [api::Trunk])))]
+pub async fn trunks(State(context): Shared) -> Json<Vec<api::Trunk>> {
+    Json(all_trunks(&context))
+}
+
+/// All trunks, with the addresses for which their host names stand.
+fn all_trunks(context: &NodeContext) -> Vec<api::Trunk> {
+    let mut list = view::trunk::trunks(&context.state.read());
+    for trunk in &mut list {
+        let name = strowger_core::ids::TrunkName::from(trunk.name.as_str());
+        let proxy = context
+            .state
+            .read()
+            .sites
+            .values()
+            .find_map(|row| row.site.trunks.get(&name)?.outbound_proxy.clone());
+        for to in &mut trunk.destinations {
+            to.addresses = context
+                .gauges
+                .addresses_of(proxy.as_ref().unwrap_or(&to.uri));
+        }
+    }
+    list
+}
+
+/// Returns a trunk.
+#[utoipa::path(get, path = "/v1/trunks/{name}", params(("name" = String, Path)),
+    responses((status = 200, body = api::Trunk), (status = 404, body = api::ErrorBody)))]
+pub async fn trunk(State(context): Shared, Path(name): Path<String>) -> One<api::Trunk> {
+    let list = all_trunks(&context);
+    one(list, "trunk", &name, |trunk| &trunk.name)
+}

@@ -1,0 +1,63 @@
+//! The boards and lists of agents that were made last for supervisors.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Bytes;
+use strowger_api as api;
+use strowger_core::security::access::Role;
+
+use super::planning::NextHour;
+use crate::limits;
+use crate::response_cache::Sharing;
+use crate::security::access_scope::AccessScope;
+use crate::security::principal::Bearer;
+
+/// The boards made last. Twenty consoles of supervisors with the same rights cost little more than one.
+pub struct Boards {
+    /// The part that all of them show, by the things that the reader sees.
+    pub looks: Sharing<AccessScope, Arc<api::Board>>,
+    /// Whole answers.
+    pub answers: Sharing<Asked, Bytes>,
+    /// Lists of agents. Each may need the names of hundreds of customers.
+    pub agents: Sharing<Asked, Bytes>,
+    /// The forecast need of each queue.
+    pub next_hour: NextHour,
+}
+
+/// The things on which the answer to a reader depends.
+#[derive(PartialEq)]
+pub struct Asked {
+    /// The things that the reader sees.
+    pub scope: AccessScope,
+    /// The reader's role.
+    pub role: Role,
+    /// True if names of people outside are hidden from the reader.
+    pub hides_names: bool,
+    /// The queue whose callers or agents are shown.
+    pub queue: Option<String>,
+}
+
+impl Asked {
+    /// For the bearer of a token.
+    pub fn by(bearer: &Bearer, queue: Option<String>) -> Self {
+        Self {
+            scope: bearer.scope.clone(),
+            role: bearer.role,
+            hides_names: bearer.mask.hides_names(),
+            queue,
+        }
+    }
+}
+
+impl Default for Boards {
+    fn default() -> Self {
+        Self {
+            looks: Sharing::new(limits::BOARD_REST),
+            // It adds only the callers of one queue.
+            answers: Sharing::new(Duration::ZERO),
+            agents: Sharing::new(Duration::ZERO),
+            next_hour: NextHour::default(),
+        }
+    }
+}

@@ -1,0 +1,4 @@
+//! ACD: agents, queues, callbacks and workforce planning.
+
+pub mod board_cache;
+pub mod planning;

@@ -1,0 +1,154 @@
+//! CDR filters that need the site or CRM rows: free text, campaign, IVR, segment and product.
+//!
+//! Reports group calls with the same functions, so a figure and its list of calls agree.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::crm::case::cases_of_call;
+use strowger_core::crm::merge::present_id;
+use strowger_core::crm::record::read_record;
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::crm::{Customer, lead};
+use strowger_core::ports::RowsRead;
+use strowger_core::site::Site;
+use strowger_core::statistics::tally::Fact;
+use strowger_platform::masking::Mask;
+
+use super::Number;
+use crate::security::access_scope::AccessScope;
+use crate::view::acd::agent_name;
+
+/// Conditions that a CDR must all meet.
+#[derive(Debug)]
+pub struct Facets {
+    /// The current site.
+    pub site: Arc<Site>,
+    /// Free text, from [`terms`].
+    pub terms: Vec<Term>,
+    /// Free text may match customer names.
+    pub sees_names: bool,
+    /// The call was placed for this campaign.
+    pub campaign: Option<String>,
+    /// The call started in this IVR menu or flow.
+    pub ivr: Option<String>,
+    /// The customer is in this segment.
+    pub segment: Option<String>,
+    /// A case or lead of the call names this product.
+    pub product: Option<String>,
+}
+
+/// A search term.
+#[derive(Debug)]
+pub struct Term {
+    text: String,
+    number: Option<Number>,
+}
+
+/// Turns words into search terms. A phone number that was typed in groups is one term.
+pub fn terms(words: &[&str], site: &Arc<Site>, mask: &Mask) -> Vec<Term> {
+    let is_number = |word: &str| {
+        word.chars()
+            .all(|letter| "0123456789+-()/.".contains(letter))
+    };
+    let groups = words.chunk_by(|one, next| is_number(one) && is_number(next));
+    let term = |group: &[&str]| {
+        let text = group.concat().to_lowercase();
+        let number = || Number::new(Some(Arc::clone(site)), &text).seen_through(mask.clone());
+        let number = is_number(&text).then(number);
+        Term { text, number }
+    };
+    groups.map(term).collect()
+}
+
+impl Facets {
+    pub(super) fn fits(&self, rows: &dyn RowsRead, scope: &AccessScope, row: &CdrRow) -> bool {
+        let campaign = row.task.as_ref().map(|task| task.campaign.as_str());
+        (self.campaign.is_none() || self.campaign.as_deref() == campaign)
+            && (self.ivr.is_none() || self.ivr == ivr_entry(row))
+            && self
+                .terms
+                .iter()
+                .all(|term| self.matches(rows, scope, row, term))
+            && self
+                .segment
+                .as_ref()
+                .is_none_or(|name| segments(rows, row).contains(name))
+            && self
+                .product
+                .as_ref()
+                .is_none_or(|id| products(rows, &self.site, row).contains(id))
+    }
+
+    /// Only what the reader is shown can match; repeated searches would reveal anything else.
+    fn matches(&self, rows: &dyn RowsRead, scope: &AccessScope, row: &CdrRow, term: &Term) -> bool {
+        let has = |text: &str| text.to_lowercase().contains(&term.text);
+        if row.queues().any(|queue| has(queue.as_str()))
+            || row.agents().any(|agent| has(agent.as_str()))
+            || row
+                .final_outcomes()
+                .iter()
+                .any(|outcome| has(&outcome.name))
+        {
+            return true;
+        }
+        if let Some(number) = &term.number {
+            // A national number starts with a trunk prefix, which the international format lacks.
+            let is_national = number.text.len() > 4;
+            let digits = number
+                .text
+                .strip_prefix('0')
+                .filter(|_| is_national)
+                .unwrap_or(&number.text);
+            let is_in = |own: &str| number.mask.text(own).contains(digits) || number.is(own);
+            return scope.withheld_in_record(row).is_empty()
+                && (is_in(&row.from) || is_in(&row.to));
+        }
+        let mut agents = row
+            .agents()
+            .filter_map(|agent| agent_name(&self.site, agent));
+        row.disposition.as_str().starts_with(&term.text)
+            || row.call.to_string().eq_ignore_ascii_case(&term.text)
+            || !scope.is_clients() && agents.any(|name| has(&name))
+            || self.sees_names && customer(rows, row).is_some_and(|one| has(&one.profile.name))
+    }
+}
+
+fn customer(rows: &dyn RowsRead, row: &CdrRow) -> Option<Customer> {
+    let id = present_id(rows, &row.tenant, row.customer.clone()?);
+    read_customer(rows, &row.tenant, &id)
+}
+
+fn ivr_entry(row: &CdrRow) -> Option<String> {
+    let is_counted = row
+        .counted
+        .iter()
+        .any(|one| matches!(one.fact, Fact::Ivr { .. }));
+    row.menus
+        .first()
+        .filter(|_| is_counted)
+        .map(|visit| visit.script.to_string())
+}
+
+/// The current segments of the call's customer.
+pub fn segments(rows: &dyn RowsRead, row: &CdrRow) -> BTreeSet<String> {
+    customer(rows, row)
+        .map(|one| one.standing.segments)
+        .unwrap_or_default()
+}
+
+/// The products that the call's cases and lead name.
+pub fn products(rows: &dyn RowsRead, site: &Site, row: &CdrRow) -> BTreeSet<String> {
+    let cases = cases_of_call(rows, &row.tenant, row.call);
+    let of_cases = cases
+        .iter()
+        .filter_map(|case| case.product(site.case_kind(&case.content.kind)?));
+    let lead = read_record(rows, &row.tenant, &lead::kind(), &lead::id_of(row.call));
+    let of_lead = lead.and_then(|mut lead| lead.content.fields.remove("product"));
+    of_cases
+        .map(str::to_owned)
+        .chain(of_lead)
+        .filter(|id| !id.is_empty())
+        .collect()
+}

@@ -1,0 +1,470 @@
+//! Searches the stored call records by time, number, queue and agent, in either direction.
+//!
+//! Records lie in the order in which calls ended, so the times of a search are found by bisection.
+//! The records between them are read portion by portion: a search for a rare number neither keeps
+//! other requests waiting nor holds more than a portion in memory.
+
+pub mod facets;
+pub mod misses;
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::{LegRole, LegRow};
+use strowger_core::cluster::meta::{META_KEY, MetaRow};
+use strowger_core::ids::{AgentId, CallId, ClientName, CustomerId, Extension, QueueName};
+use strowger_core::number::E164;
+use strowger_core::pbx::dial_plan::beyond;
+use strowger_core::ports::{Row, RowsRead, Table};
+use strowger_core::site::Site;
+use strowger_core::state::decode_row;
+use strowger_core::statistics::counted::Countable;
+use strowger_core::statistics::statement::Terms;
+use strowger_core::time::TimeMs;
+use strowger_dialplan::directory::complete;
+use strowger_dialplan::numbering;
+use strowger_platform::masking::Mask;
+
+use crate::clients::billing::Excerpt;
+use crate::limits;
+use crate::security::access_scope::AccessScope;
+
+/// The conditions that a record must meet.
+#[derive(Debug, Default)]
+pub struct Filter {
+    /// The things that the reader's token sees.
+    pub scope: AccessScope,
+    /// The call began then or later, or `counted` was counted then or later.
+    pub from: Option<TimeMs>,
+    /// The call began before this, or `counted` was counted before this.
+    pub to: Option<TimeMs>,
+    /// The call was from, to or over a phone at this number.
+    pub number: Option<Number>,
+    /// The call was in this queue.
+    pub queue: Option<String>,
+    /// This agent answered the call or was offered it.
+    pub agent: Option<String>,
+    /// The same for one of these agents.
+    pub team: Option<BTreeSet<AgentId>>,
+    /// The call was with this customer.
+    pub customer: Option<CustomerId>,
+    /// The caller gave up before an answer.
+    pub gave_up: bool,
+    /// The call came or went over this trunk.
+    pub trunk: Option<String>,
+    /// The call was answered for this client company.
+    pub client: Option<String>,
+    /// This figure counts the call. Queue, agents and times are then those of the figure.
+    pub counted: Option<Countable>,
+    /// This outcome holds, or one below it. In a statement it is this one alone.
+    pub outcome: Option<String>,
+    /// It is among these calls of the statement of a client company.
+    pub statement: Option<Arc<Excerpt>>,
+    /// Conditions that need further rows, and are therefore checked last.
+    pub facets: Option<facets::Facets>,
+    /// Only calls behind a target or canary.
+    pub misses: Option<misses::Misses>,
+}
+
+/// A telephone number to find, by the rules of the tenant's country.
+#[derive(Debug)]
+pub struct Number {
+    site: Option<Arc<Site>>,
+    text: String,
+    complete: Option<E164>,
+    /// The things that the reader is not shown of numbers.
+    mask: Mask,
+}
+
+impl Number {
+    /// The number that `text` means in the country of `site`.
+    pub fn new(site: Option<Arc<Site>>, text: &str) -> Self {
+        let text = numbering::plain(text).unwrap_or_else(|| text.to_owned());
+        Self {
+            complete: site.as_ref().and_then(|site| complete(site, &text)),
+            site,
+            text,
+            mask: Mask::default(),
+        }
+    }
+
+    /// The same for a reader with this mask, who finds hidden numbers only by what is shown of them. Else the hidden
+    /// digits would come out with enough searches.
+    pub fn seen_through(self, mask: Mask) -> Self {
+        Self { mask, ..self }
+    }
+
+    /// True if `own` is the same number, however both are written, or was dialled with the prefix of
+    /// a route that takes it off. A call that was refused has no leg with the number alone.
+    pub fn is(&self, own: &str) -> bool {
+        self.is_same(own)
+            || self
+                .without_prefix(own)
+                .is_some_and(|number| self.is_same(&number))
+    }
+
+    fn is_same(&self, own: &str) -> bool {
+        let shown = self.mask.text(own);
+        if shown != own {
+            return shown == self.mask.text(&self.text);
+        }
+        let own_complete = || complete(self.site.as_deref()?, own);
+        own == self.text || (self.complete.is_some() && own_complete() == self.complete)
+    }
+
+    fn without_prefix(&self, own: &str) -> Option<String> {
+        let site = self.site.as_deref()?;
+        let is_extension = site.extensions.contains_key(&Extension::from(own));
+        let (route, number) = beyond(site, own).filter(|_| !is_extension)?;
+        (route.strip > 0).then_some(number)
+    }
+}
+
+impl Filter {
+    fn fits(&self, row: &CdrRow) -> bool {
+        let is =
+            |wanted: &Option<String>, one: &dyn Fn(&str) -> bool| wanted.as_deref().is_none_or(one);
+        let legs = || row.legs.iter();
+        if let Some(figure) = self.counted {
+            return self.is_counted(row, figure) && self.fits_otherwise(row);
+        }
+        self.fits_otherwise(row)
+            && self.is_in_time(row.started_at)
+            && is(&self.queue, &|queue| {
+                row.queues().any(|own| own.as_str() == queue)
+            })
+            && is(&self.agent, &|agent| {
+                row.agents().any(|own| own.as_str() == agent)
+                    || legs().any(|leg| is_offer_to(leg, agent))
+            })
+            && self.team.as_ref().is_none_or(|team| {
+                let offered = legs().filter_map(|leg| match &leg.role {
+                    LegRole::Agent(agent) => Some(agent),
+                    LegRole::Caller
+                    | LegRole::Extension(_)
+                    | LegRole::Trunk(..)
+                    | LegRole::Supervisor(_) => None,
+                });
+                row.agents().chain(offered).any(|own| team.contains(own))
+            })
+    }
+
+    /// True if the figure counts the call for the queue and the agents, at the time that is asked for.
+    fn is_counted(&self, row: &CdrRow, figure: Countable) -> bool {
+        if figure == Countable::Outcomes {
+            return row.counted_outcomes().iter().any(|one| {
+                // The figures of a client company are those of its queues.
+                (self.client.is_none() || one.queue.is_some())
+                    && self.matches_outcome(&one.name)
+                    && self.fits_figure(row.ended_at, one.queue.as_ref(), Some(&one.agent))
+            });
+        }
+        let mut facts = row.counted.iter().filter(|one| figure.counts(one.fact));
+        facts.any(|one| self.fits_figure(one.at, one.queue.as_ref(), one.agent.as_ref()))
+    }
+
+    fn is_in_time(&self, at: TimeMs) -> bool {
+        self.from.is_none_or(|from| at >= from) && self.to.is_none_or(|to| at < to)
+    }
+
+    /// True for something that was counted then for this queue and this agent, if these are asked for.
+    fn fits_figure(&self, at: TimeMs, queue: Option<&QueueName>, agent: Option<&AgentId>) -> bool {
+        let is_in = |team: &BTreeSet<AgentId>| agent.is_some_and(|agent| team.contains(agent));
+        self.is_in_time(at)
+            && (self.queue.is_none() || self.queue.as_deref() == queue.map(QueueName::as_str))
+            && (self.agent.is_none() || self.agent.as_deref() == agent.map(AgentId::as_str))
+            && self.team.as_ref().is_none_or(is_in)
+    }
+
+    fn fits_outcome(&self, row: &CdrRow) -> bool {
+        let terms = self
+            .statement
+            .as_ref()
+            .and_then(|excerpt| Terms::at(&excerpt.terms, row.ended_at));
+        self.outcome.is_none()
+            || terms
+                .map_or_else(|| row.final_outcomes(), |terms| terms.outcomes(row))
+                .iter()
+                .any(|one| self.matches_outcome(&one.name))
+    }
+
+    /// True for the outcome that is asked for, or one in its group. A statement has no groups.
+    fn matches_outcome(&self, name: &str) -> bool {
+        let Some(wanted) = &self.outcome else {
+            return true;
+        };
+        let below = name.strip_prefix(wanted.as_str());
+        let is_group = self.statement.is_none();
+        below.is_some_and(|below| below.is_empty() || is_group && below.starts_with('/'))
+    }
+
+    /// The conditions beside time, queue and agent.
+    fn fits_otherwise(&self, row: &CdrRow) -> bool {
+        let client = row.client.as_ref().map(ClientName::as_str);
+        let mut legs = row.legs.iter();
+        self.scope.sees_record(row)
+            && self.fits_outcome(row)
+            && self.misses.as_ref().is_none_or(|misses| misses.include(row))
+            && self.statement.as_ref().is_none_or(|one| one.has(row))
+            && (self.client.is_none() || self.client.as_deref() == client)
+            && (self.customer.is_none() || self.customer == row.customer)
+            && (!self.gave_up || row.has_given_up())
+            && self.trunk.as_ref().is_none_or(|name| row.uses_trunk(name))
+// A search would reveal a withheld number.
+&& (self.number.is_none() || self.scope.withheld_in_record(row).is_empty())
+            && self.number.as_ref().is_none_or(|number| {
+                number.is(&row.from) || number.is(&row.to) || legs.any(|leg| number.is(party(leg)))
+            })
+    }
+}
+
+fn is_offer_to(leg: &LegRow, agent: &str) -> bool {
+    matches!(&leg.role, LegRole::Agent(own) if own.as_str() == agent)
+}
+
+fn party(leg: &LegRow) -> &str {
+    match &leg.role {
+        LegRole::Extension(extension) | LegRole::Supervisor(extension) => extension.as_str(),
+        LegRole::Trunk(_, number) => number,
+        LegRole::Caller | LegRole::Agent(_) => "",
+    }
+}
+
+/// The direction of a search, and the record where it begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Order {
+    /// Oldest first, from the record after this one.
+    OldestFirst(Option<u64>),
+    /// Newest first, from the record before this one.
+    NewestFirst(u64),
+}
+
+/// A search under way.
+#[derive(Debug)]
+pub struct Search {
+    filter: Filter,
+    newest_first: bool,
+    /// Keys still to be read.
+    left: Range<u64>,
+    /// Length of the next stretch that is read backwards.
+    span: u64,
+}
+
+/// Stretch read first when going backwards: some hundred entries of the log.
+const FIRST_SPAN: u64 = 1 << 24;
+
+/// Some records, in the direction of the search, and the keys that are left after them.
+struct Page {
+    rows: Vec<Row>,
+    left: Range<u64>,
+}
+
+impl Search {
+    /// Finds where to begin and to end.
+    pub fn begin(filter: Filter, order: Order, rows: &dyn RowsRead) -> Self {
+        let (newest_first, mut left) = match order {
+            Order::OldestFirst(after) => {
+                let start = after.map_or(0, |key| key.saturating_add(1));
+                (false, start..u64::MAX)
+            }
+            Order::NewestFirst(before) => (true, 0..before),
+        };
+        if let Some(from) = filter.from {
+            // A call that began then or later also ended then or later.
+            left.start = ended_since(rows, from, left.clone());
+        }
+        if let Some(excerpt) = &filter.statement {
+            left.start = ended_since(rows, excerpt.from, left.clone());
+            left.end = ended_before(rows, excerpt.to, left.clone());
+        }
+        if let Some(to) = filter.to {
+            let latest = to.plus(limits::CALL_MS_MAX);
+            left.end = ended_before(rows, latest, left.clone());
+        }
+        Self {
+            filter,
+            newest_first,
+            left,
+            span: FIRST_SPAN,
+        }
+    }
+
+    /// Reads on until `limit` records are found, a portion has been read or no record is left.
+    pub fn portion(&mut self, rows: &dyn RowsRead, limit: usize) -> Vec<(Vec<u8>, CdrRow)> {
+        let mut found = Vec::new();
+        let mut read = 0;
+        while found.len() < limit && read < limits::RECORDS_PER_PORTION && !self.left.is_empty() {
+            let page = self.page(rows);
+            let mut left = page.left;
+            for (key, value) in page.rows {
+                read += 1;
+                let row = decode_row::<CdrRow>(&value).filter(|row| self.filter.fits(row));
+                let (facets, scope) = (self.filter.facets.as_ref(), &self.filter.scope);
+                let row = row.filter(|row| facets.is_none_or(|all| all.fits(rows, scope, row)));
+                let Some(row) = row else { continue };
+                let at = number_of(&key);
+                found.push((key, row));
+                if found.len() == limit {
+                    left = if self.newest_first {
+                        self.left.start..at
+                    } else {
+                        at.saturating_add(1)..self.left.end
+                    };
+                    break;
+                }
+            }
+            self.left = left;
+        }
+        if first_from(rows, self.left.start).is_none_or(|(key, _)| key >= self.left.end) {
+            self.left = 0..0;
+        }
+        found
+    }
+
+    /// The record to give as the beginning of a search that goes on here; `None` at the end.
+    pub fn next(&self) -> Option<u64> {
+        if self.left.is_empty() {
+            None
+        } else if self.newest_first {
+            Some(self.left.end)
+        } else {
+            self.left.start.checked_sub(1)
+        }
+    }
+
+    fn page(&mut self, rows: &dyn RowsRead) -> Page {
+        if self.newest_first {
+            return self.page_back(rows);
+        }
+        let Range { start, end } = self.left;
+        let mut page = scan_from(rows, start, limits::PAGE_MAX);
+        page.retain(|(key, _)| number_of(key) < end);
+        let left = match page.last() {
+            Some((key, _)) if page.len() == limits::PAGE_MAX => {
+                number_of(key).saturating_add(1)..end
+            }
+            _ => 0..0,
+        };
+        Page { rows: page, left }
+    }
+
+    /// Rows can only be read forwards, so stretches are read beginning at the end: longer ones if
+    /// few records are there, shorter ones if a page cannot hold them.
+    fn page_back(&mut self, rows: &dyn RowsRead) -> Page {
+        let Range { start, mut end } = self.left;
+        while start < end {
+            let span = self.span.min(end - start);
+            let from = end - span;
+            let mut page = scan_from(rows, from, limits::PAGE_MAX);
+            page.retain(|(key, _)| number_of(key) < end);
+            if page.len() == limits::PAGE_MAX && span > 1 {
+                self.span = span / 2;
+                continue;
+            }
+            end = from;
+            if page.len() < limits::PAGE_MAX / 4 {
+                self.span = span.saturating_mul(2);
+            }
+            if !page.is_empty() {
+                page.reverse();
+                return Page {
+                    rows: page,
+                    left: start..end,
+                };
+            }
+        }
+        Page {
+            rows: Vec::new(),
+            left: 0..0,
+        }
+    }
+}
+
+/// The record of a call that is over, with its key.
+pub fn of_call(rows: &dyn RowsRead, call: CallId) -> Option<(Vec<u8>, CdrRow)> {
+    let key = rows.get(Table::CdrByCall, &call.0.to_be_bytes())?;
+    let row = decode_row(&rows.get(Table::Cdr, &key)?)?;
+    Some((key, row))
+}
+
+/// The key of a record as a number; it is the record's id.
+fn number_of(key: &[u8]) -> u64 {
+    key.try_into().map_or(0, u64::from_be_bytes)
+}
+
+/// Records from this key on.
+pub(crate) fn scan_from(rows: &dyn RowsRead, key: u64, limit: usize) -> Vec<Row> {
+    let after = key.checked_sub(1).map(u64::to_be_bytes);
+    let after = after.as_ref().map(<[u8; 8]>::as_slice);
+    rows.scan(Table::Cdr, &[], after, limit)
+}
+
+/// The first record from this key on, with the time at which it was written: usually the end of its call.
+fn first_from(rows: &dyn RowsRead, key: u64) -> Option<(u64, TimeMs)> {
+    let page = scan_from(rows, key, 1);
+    let (key, value) = page.first()?;
+    let ended_at = decode_row::<CdrRow>(value).map_or(TimeMs(u64::MAX), |row| {
+        row.committed_at.unwrap_or(row.ended_at)
+    });
+    Some((number_of(key), ended_at))
+}
+
+/// The key within `keys` before which no call ended at `time` or later.
+pub(crate) fn ended_since(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
+    let first = |run: Range<u64>| {
+        let key = bisect(rows, time, run.clone());
+        let is_found =
+            run.end == keys.end || first_from(rows, key).is_some_and(|(found, _)| found < run.end);
+        is_found.then_some(key)
+    };
+    ordered_runs(rows, &keys)
+        .into_iter()
+        .find_map(first)
+        .unwrap_or(keys.end)
+}
+
+/// The key within `keys` from which on no call ended before `time`.
+pub(crate) fn ended_before(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
+    let last =
+        |run: Range<u64>| Some(bisect(rows, time, run.clone())).filter(|key| *key > run.start);
+    ordered_runs(rows, &keys)
+        .into_iter()
+        .rev()
+        .find_map(last)
+        .unwrap_or(keys.start)
+}
+
+/// Splits `keys` where the date stepped back.
+fn ordered_runs(rows: &dyn RowsRead, keys: &Range<u64>) -> Vec<Range<u64>> {
+    let meta = rows
+        .get(Table::Meta, META_KEY)
+        .and_then(|row| decode_row::<MetaRow>(&row));
+    let reversals = meta.map(|meta| meta.clock.reversals).unwrap_or_default();
+    let cuts = reversals
+        .iter()
+        .map(|step| step.first_id)
+        .filter(|id| keys.contains(id));
+    let starts = std::iter::once(keys.start).chain(cuts.clone());
+    starts
+        .zip(cuts.chain([keys.end]))
+        .map(|(start, end)| start..end)
+        .collect()
+}
+
+/// The key of an ordered run from which on every call ended at `time` or later.
+fn bisect(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
+    let Range { mut start, mut end } = keys;
+    while start < end {
+        let middle = start + (end - start) / 2;
+        match first_from(rows, middle) {
+            Some((key, ended_at)) if key < end && ended_at < time => start = key.saturating_add(1),
+            _ => end = middle,
+        }
+    }
+    start
+}
+
+#[cfg(test)]
+mod tests;

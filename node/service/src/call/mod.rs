@@ -1,0 +1,3 @@
+//! Live calls and CDRs.
+
+pub mod cdr_search;

@@ -1,0 +1,141 @@
+//! Client boundaries for agents, and the client that a request refers to.
+//!
+//! Whoever invites an agent can log in as that agent. A login that a client controls therefore names the client,
+//! and is suspended while its agent could be given another client's work.
+
+pub mod billing;
+
+use std::collections::BTreeSet;
+
+use strowger_core::acd::agent::{Activity, AgentRow};
+use strowger_core::ids::{ClientName, QueueName};
+use strowger_core::security::access::{Author, TokenSpec};
+use strowger_core::site::Site;
+use strowger_core::state::State;
+
+use crate::NodeContext;
+use crate::error::Refused;
+use crate::security::access_scope::AccessScope;
+use crate::security::principal::Bearer;
+
+/// The client of the call that an agent is on or is wrapping up.
+pub fn current_client(state: &State, agent: &AgentRow) -> Option<ClientName> {
+    match (state.call_at(agent), &agent.activity) {
+        (Some(call), _) => state.served_client(call),
+        (None, Activity::WrapUp(_)) => {
+            state.last_client(&agent.tenant, agent.workplace.last.as_ref()?)
+        }
+        (None, _) => None,
+    }
+}
+
+/// The clients whose FAQ a scope may read. A busy agent gets only those of the call or conversations.
+pub fn visible_clients(state: &State, site: &Site, scope: &AccessScope) -> BTreeSet<ClientName> {
+    let owner = |queue: &QueueName| site.client_of_queue(queue).cloned();
+    match scope {
+        AccessScope::Everything => site.clients.keys().cloned().collect(),
+        AccessScope::Client(part) => [part.name.clone()].into(),
+        AccessScope::Queues(queues) => queues.iter().filter_map(owner).collect(),
+        AccessScope::Agent(id) => {
+            let Some(agent) = state.agents.get(&(site.tenant.clone(), id.clone())) else {
+                return BTreeSet::new();
+            };
+            match current_client(state, agent) {
+                Some(client) => [client].into(),
+                None if !agent.inbox.slots.is_empty() => agent
+                    .inbox
+                    .slots
+                    .keys()
+                    .filter_map(|id| owner(&state.conversations.get(id)?.queue))
+                    .collect(),
+                None => agent
+                    .queues(site.agents.get(id))
+                    .filter_map(owner)
+                    .collect(),
+            }
+        }
+    }
+}
+
+/// True if a client's agent login must be refused, because the agent also serves another client.
+pub fn is_suspended(state: &State, access: &TokenSpec) -> bool {
+    let (Some(id), Some(employer), Some(site)) =
+        (&access.agent, &access.client, state.site(&access.tenant))
+    else {
+        return false;
+    };
+    let Some(agent) = site.agents.get(id) else {
+        return false;
+    };
+    let row = state.agents.get(&(access.tenant.clone(), id.clone()));
+    let serves = |name: &QueueName| {
+        row.is_some_and(|row| row.loans.contains_key(name))
+            || site
+                .queues
+                .get(name)
+                .is_some_and(|queue| queue.invites(name, agent, usize::MAX))
+    };
+    site.clients
+        .iter()
+        .any(|(name, spec)| name != employer && spec.queues.iter().any(serves))
+        || site.records.campaigns.values().any(|campaign| {
+            campaign.invites(id, agent)
+                && site
+                    .client_of_campaign(campaign)
+                    .is_some_and(|client| client != employer)
+        })
+}
+
+impl NodeContext {
+    /// The client that a token or user belongs to, in any role.
+    pub fn client_of_bearer(&self, bearer: &Bearer) -> Option<ClientName> {
+        let Author::Token(id) = bearer.author else {
+            return None;
+        };
+        self.state.read().tokens.get(&id)?.spec.client.clone()
+    }
+
+    /// Resolves a request's `client` parameter, which defaults to the client of a client-scoped token.
+    ///
+    /// # Errors
+    /// The client is unknown or out of scope.
+    pub fn requested_client(
+        &self,
+        site: &Site,
+        name: Option<&str>,
+    ) -> Result<Option<ClientName>, Refused> {
+        let scope = Bearer::present()?.scope;
+        let Some(name) = name else {
+            return Ok(scope.client().cloned());
+        };
+        let visible = visible_clients(&self.state.read(), site, &scope);
+        match visible.get(&ClientName::from(name)) {
+            Some(client) => Ok(Some(client.clone())),
+            None => Err(Refused::unknown(
+                "client",
+                name,
+                visible.iter().map(ClientName::as_str),
+            )),
+        }
+    }
+
+    pub(crate) fn check_suspension(&self, bearer: &Bearer) -> Result<(), Refused> {
+        let (Author::Token(id), AccessScope::Agent(_)) = (bearer.author, &bearer.scope) else {
+            return Ok(());
+        };
+        let state = self.state.read();
+        if state
+            .tokens
+            .get(&id)
+            .is_some_and(|row| is_suspended(&state, &row.spec))
+        {
+            let mut refused = self.forbid(
+                bearer,
+                "belongs to a client, and is suspended while the agent serves another",
+            );
+            "ask an administrator for a login without a client".clone_into(&mut refused.0.next);
+            return Err(refused);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,182 @@
+//! Keeps requests and background jobs from acting on incomplete data, and shows which nodes are unavailable.
+
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use strowger_api as api;
+use strowger_cluster::Unavailable;
+use strowger_core::encoding::strict;
+use strowger_core::ids::NodeId;
+use strowger_platform::alarms::Severity;
+use strowger_platform::fault::{Fault, code, remedy};
+use tokio::time::sleep;
+
+use crate::NodeContext;
+use crate::error::Refused;
+use crate::view::operations::alarms::Finding;
+
+/// How often a suspended job checks whether the rows are complete again.
+const RESUME_INTERVAL: Duration = Duration::from_millis(250);
+/// The pause before a job retries a row that it could not decode.
+const RETRY_INTERVAL: Duration = Duration::from_secs(30);
+/// A job that has run this long again has got past such a row.
+const RECOVERED_AFTER: Duration = Duration::from_secs(120);
+
+pub(crate) const UNDECODABLE_NEXT: &str = "see `strowger explain SW0462`";
+
+/// Turns a failed read within `work` into an error. See [`strict`].
+pub async fn catch_read_error<T>(work: impl Future<Output = T>) -> Result<T, Refused> {
+    AssertUnwindSafe(work)
+        .catch_unwind()
+        .await
+        .map_err(|payload| {
+            Refused(Fault::new(
+                code::UNDECODABLE,
+                strict::message(payload),
+                UNDECODABLE_NEXT,
+            ))
+        })
+}
+
+impl NodeContext {
+    /// Fails while this node is fenced or catching up.
+    pub fn check_available(&self) -> Result<(), Refused> {
+        self.cluster
+            .unavailable()
+            .map_or(Ok(()), |_| Err(self.unavailable()))
+    }
+
+    /// The 503 of a node that is fenced or catching up.
+    pub fn unavailable(&self) -> Refused {
+        let state = self
+            .cluster
+            .unavailable()
+            .unwrap_or(Unavailable::Installing);
+        let what = format!("{} is {state}", NodeId(self.cluster.node()));
+        Refused(Fault::new(
+            code::UNAVAILABLE,
+            what,
+            format!("use another node; {}", advice(&state)),
+        ))
+    }
+
+    /// Runs `work` while the rows are complete. Otherwise it is dropped, and so is a result that it has just produced.
+    pub async fn guarded<T>(&self, work: impl Future<Output = T>) -> Result<T, Refused> {
+        let guard = self.cluster.read_guard();
+        tokio::select! {
+            biased;
+            () = guard.cancelled() => {}
+            result = catch_read_error(work) => if !guard.is_cancelled() {
+                return result;
+            },
+        }
+        Err(self.unavailable())
+    }
+
+    /// Like [`NodeContext::spawn`], for a job that acts on what it reads. See [`NodeContext::run_job`].
+    pub fn spawn_job<F>(
+        self: &Arc<Self>,
+        name: &'static str,
+        start: impl Fn(Arc<Self>) -> F + Send + Sync + 'static,
+    ) where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let start = Arc::new(start);
+        self.spawn(name, move |context| {
+            let start = Arc::clone(&start);
+            context.run_job(name, move |context| (*start)(context))
+        });
+    }
+
+    /// Runs a job until it returns. Incomplete rows or a failed read stop it like a crash, and it is restarted when the
+    /// rows are complete again.
+    pub async fn run_job<F: Future<Output = ()>>(
+        self: Arc<Self>,
+        name: &'static str,
+        start: impl Fn(Arc<Self>) -> F,
+    ) {
+        loop {
+            let mut job = Box::pin(start(Arc::clone(&self)));
+            let work = async {
+                if tokio::time::timeout(RECOVERED_AFTER, &mut job)
+                    .await
+                    .is_err()
+                {
+                    self.conditions.clear(code::UNDECODABLE, name);
+                    job.await;
+                }
+            };
+            match self.guarded(work).await {
+                Ok(()) => return,
+                Err(Refused(fault)) if fault.code == code::UNDECODABLE => {
+                    let what = format!("job {name} is stalled: {}", fault.what);
+                    self.conditions.raise(
+                        code::UNDECODABLE,
+                        name,
+                        Severity::Warning,
+                        what,
+                        fault.next,
+                    );
+                    sleep(RETRY_INTERVAL).await;
+                }
+                Err(_) => sleep(RESUME_INTERVAL).await,
+            }
+        }
+    }
+
+    /// Adds the cause or progress to each unavailable node.
+    pub fn describe_unavailable(&self, nodes: &mut [api::Node]) {
+        for (number, state) in self.cluster.unavailable_nodes() {
+            let id = NodeId(number).to_string();
+            if let Some(node) = nodes.iter_mut().find(|node| node.id == id) {
+                node.state = if state.is_catching_up() {
+                    "catching_up"
+                } else {
+                    "down"
+                }
+                .to_owned();
+                node.detail = Some(state.to_string());
+            }
+        }
+    }
+
+    /// Adds a finding for each unavailable node, and corrects those that call it down.
+    pub(crate) fn add_unavailable(&self, found: &mut Vec<Finding>) {
+        for (node, state) in self.cluster.unavailable_nodes() {
+            let (node, next) = (NodeId(node).to_string(), advice(&state));
+            let is_down = |one: &Finding| one.code == code::NODE_DOWN && one.about == node;
+            if let Unavailable::Fenced { code, cause } = &state {
+                if let Some(down) = found.iter_mut().find(|one| is_down(one)) {
+                    down.next = next.to_owned();
+                }
+                if !found
+                    .iter()
+                    .any(|one| one.code == *code && one.about == node)
+                {
+                    found.push(Finding::new(
+                        code,
+                        &node,
+                        format!("{node} is fenced off: {cause}"),
+                        next,
+                    ));
+                }
+            } else if state != Unavailable::Empty {
+                found.retain(|one| !is_down(one));
+                found.push(Finding {
+                    severity: Severity::Warning,
+                    ..Finding::new(code::CATCHING_UP, &node, format!("{node} is {state}"), next)
+                });
+            }
+        }
+    }
+}
+
+fn advice(state: &Unavailable) -> &'static str {
+    if let Unavailable::Fenced { code, .. } = state {
+        return remedy(code)
+            .unwrap_or("check the node's log, and run `strowger explain` with the error code");
+    }
+    "keep the other nodes running until it has caught up"
+}

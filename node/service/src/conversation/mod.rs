@@ -1,0 +1,279 @@
+//! Conversations, for channels and HTTP routes. A change returns once it is committed and readable on this node.
+//!
+//! [`code::MESSAGE_LIMIT`] is permanent. After any other error, a channel must not acknowledge the message.
+
+pub mod chat_limits;
+mod push;
+
+use std::time::Duration;
+
+use strowger_core::conversation::{
+    AccountRow, Attachment, ConversationAction, ConversationChange as Change, ConversationReply,
+    ConversationRow, Inbound, Message, MessageId, Outbound, SendResult, Topic, read,
+};
+use strowger_core::ids::{AccountId, AgentId, AttachmentId, InteractionId};
+use strowger_core::limits::UPLOAD_BYTES;
+use strowger_core::state::command::{Command, Reply};
+use strowger_platform::fault::{Fault, code};
+use tokio::time::timeout;
+
+use crate::commit::{commit, unexpected};
+use crate::crm::customers::{desk, reading};
+use crate::error::Refused;
+use crate::{NodeContext, limits, tenant};
+
+pub use self::push::{Subscription, Subscriptions};
+
+/// A page of messages ends after this much text and HTML.
+const PAGE_BYTES: usize = 16 << 20;
+
+/// Stores an inbound message.
+pub async fn receive(
+    context: &NodeContext,
+    message: Inbound,
+) -> Result<ConversationReply, Refused> {
+    require_room(context)?;
+    propose(context, Change::Receive(message)).await
+}
+
+/// Queues an outbound message that answers nothing.
+pub async fn start(context: &NodeContext, message: Outbound) -> Result<ConversationReply, Refused> {
+    require_room(context)?;
+    propose(context, Change::Start(message)).await
+}
+
+/// Operates on a conversation. An `agent` must hold it.
+pub async fn act(
+    context: &NodeContext,
+    id: InteractionId,
+    agent: Option<AgentId>,
+    action: ConversationAction,
+) -> Result<ConversationReply, Refused> {
+    propose(context, Change::Act { id, agent, action }).await
+}
+
+/// Stores a file, for use in one conversation. Each piece is a commit, so calls get their turn in between.
+pub async fn upload(
+    context: &NodeContext,
+    conversation: Option<InteractionId>,
+    name: &str,
+    media_type: &str,
+    bytes: &[u8],
+) -> Result<Attachment, Refused> {
+    require_room(context)?;
+    let mut file = Attachment {
+        id: AttachmentId::default(),
+        name: name.to_owned(),
+        media_type: media_type.to_owned(),
+        bytes: bytes.len() as u64,
+    };
+    for offset in (0..bytes.len().max(1)).step_by(UPLOAD_BYTES) {
+        let piece = bytes[offset..bytes.len().min(offset + UPLOAD_BYTES)].to_vec();
+        let change = Change::Upload {
+            file: file.clone(),
+            conversation,
+            offset: offset as u64,
+            bytes: piece,
+        };
+        file.id = propose(context, change).await?.attachment;
+    }
+    Ok(file)
+}
+
+/// The content of an attachment.
+pub async fn download(context: &NodeContext, id: AttachmentId) -> Result<Vec<u8>, Refused> {
+    reading(context, move |rows| read::attachment_bytes(rows, id))
+        .await?
+        .ok_or_else(|| Refused::not_found(format!("attachment {id}")))
+}
+
+/// The committed position of an account's connector.
+pub fn cursor(context: &NodeContext, account: &AccountId) -> Option<String> {
+    account_row(context, account)?.cursor
+}
+
+/// True if a restore has moved that position back since it was last committed.
+pub fn is_rewound(context: &NodeContext, account: &AccountId) -> bool {
+    account_row(context, account).is_some_and(|row| row.is_rewound)
+}
+
+/// Commits that position without a message.
+pub async fn set_cursor(
+    context: &NodeContext,
+    account: &AccountId,
+    cursor: String,
+) -> Result<(), Refused> {
+    propose(context, Change::Cursor(account.clone(), cursor))
+        .await
+        .map(drop)
+}
+
+/// Sleeps until the account has a message to claim. Cancel-safe.
+pub async fn outbox_due(context: &NodeContext, account: &AccountId) {
+    let mut changes = context
+        .conversations
+        .subscribe(Topic::Outbox(account.clone()));
+    loop {
+        let due = {
+            let state = context.state.read();
+            tenant(&state).and_then(|tenant| state.next_claim_at(&(tenant, account.clone())))
+        };
+        let wait = due.map_or(Duration::MAX, |due| {
+            Duration::from_millis(due.since(context.now()))
+        });
+        if wait.is_zero() {
+            return;
+        }
+        let _ = timeout(wait, changes.changed()).await;
+    }
+}
+
+/// Claims the messages that are due. One that is not settled within `lease` becomes unknown, or with `resend` is
+/// claimed again.
+pub async fn claim(
+    context: &NodeContext,
+    account: &AccountId,
+    max: u32,
+    lease: Duration,
+    resend: bool,
+) -> Result<Vec<(ConversationRow, Message)>, Refused> {
+    let lease_ms = u64::try_from(lease.as_millis()).unwrap_or(u64::MAX);
+    let ids = propose(
+        context,
+        Change::Claim {
+            account: account.clone(),
+            max,
+            lease_ms,
+            resend,
+        },
+    )
+    .await?
+    .claimed;
+    reading(context, move |rows| {
+        ids.into_iter()
+            .filter_map(|id| read::conversation(rows, id.conversation).zip(read::message(rows, id)))
+            .collect()
+    })
+    .await
+}
+
+/// Commits the result of an attempt. Idempotent.
+pub async fn settle(
+    context: &NodeContext,
+    account: &AccountId,
+    id: MessageId,
+    result: SendResult,
+) -> Result<(), Refused> {
+    propose(context, Change::Settle(account.clone(), id, result))
+        .await
+        .map(drop)
+}
+
+/// Commits a delivery receipt or bounce. False if no sent message has this id.
+pub async fn receipt(
+    context: &NodeContext,
+    account: &AccountId,
+    provider_id: &str,
+    error: Option<String>,
+) -> Result<bool, Refused> {
+    let change = Change::Receipt {
+        account: account.clone(),
+        part: provider_id.to_owned(),
+        error,
+    };
+    Ok(propose(context, change).await?.message.seq > 0)
+}
+
+/// An open or closed conversation.
+pub async fn conversation(
+    context: &NodeContext,
+    id: InteractionId,
+) -> Result<ConversationRow, Refused> {
+    reading(context, move |rows| read::conversation(rows, id))
+        .await?
+        .ok_or_else(|| Refused::not_found(format!("interaction {id}")))
+}
+
+/// The messages after a sequence number, including internal notes. Large ones shorten the page.
+pub async fn messages(
+    context: &NodeContext,
+    id: InteractionId,
+    after: u32,
+    limit: usize,
+) -> Result<Vec<Message>, Refused> {
+    reading(context, move |rows| {
+        let (mut page, mut bytes, mut seq) = (Vec::new(), 0, after);
+        while page.len() < limit
+            && bytes < PAGE_BYTES
+            && let Some(message) = read::messages(rows, id, seq, 1).pop()
+        {
+            bytes +=
+                message.content.text.len() + message.content.html.as_ref().map_or(0, String::len);
+            seq = message.id.seq;
+            page.push(message);
+        }
+        page
+    })
+    .await
+}
+
+/// Waits briefly until this node has stored the rows of a log entry.
+pub async fn readable(context: &NodeContext, index: u64) {
+    let mut applied = context.cluster.applied();
+    let _ = timeout(
+        limits::APPLY_WAIT,
+        applied.wait_for(|applied| *applied >= index),
+    )
+    .await;
+}
+
+/// The error for input beyond a size limit.
+pub fn too_large(what: String) -> Refused {
+    Refused(Fault::new(
+        code::MESSAGE_LIMIT,
+        what,
+        "shorten the message, or split it",
+    ))
+}
+
+fn account_row(context: &NodeContext, account: &AccountId) -> Option<AccountRow> {
+    let state = context.state.read();
+    state
+        .accounts
+        .get(&(tenant(&state)?, account.clone()))
+        .cloned()
+}
+
+fn require_room(context: &NodeContext) -> Result<(), Refused> {
+    if context.gauges.has_room() {
+        return Ok(());
+    }
+    let next = "free disk space; `strowger doctor` lists the affected nodes";
+    Err(Refused(Fault::new(
+        code::DISK_FULL,
+        "the disks are nearly full, so new messages are rejected",
+        next,
+    )))
+}
+
+/// Commits a change that has no function of its own.
+pub async fn propose(context: &NodeContext, change: Change) -> Result<ConversationReply, Refused> {
+    change.check().map_err(too_large)?;
+    if !context.state.read().has_level(2) {
+        return Err(Refused(Fault::new(
+            code::REFUSED,
+            "conversations require feature level 2",
+            "upgrade all nodes first",
+        )));
+    }
+    let command = Command::Conversation {
+        tenant: desk(context)?.0,
+        change: Box::new(change),
+    };
+    let reply = match commit(context, &command, limits::COMMIT_DEADLINE).await? {
+        Reply::Conversation(reply) => reply,
+        other => return Err(unexpected(&other)),
+    };
+    readable(context, reply.index).await;
+    Ok(reply)
+}

@@ -1,0 +1,256 @@
+//! Names of customers beside calls, agents and alarms: the state has only ids, and people do not know those.
+//!
+//! Readers, client companies and roles from whom the site hides names get none, nor those that came with a call. The
+//! log has none either: alarms get theirs here, and not where they are found.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use strowger_api as api;
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::ids::{CallId, CustomerId, Extension, TenantId};
+use strowger_core::ports::RowsRead;
+use strowger_core::site::Site;
+use strowger_platform::fault::code;
+
+use crate::error::Refused;
+use crate::security::principal::Bearer;
+use crate::view::operations::alarms::VIP;
+use crate::{NodeContext, tenant};
+
+/// The name and tier of a customer.
+struct Known {
+    name: String,
+    tier: Option<String>,
+}
+
+/// The names that the bearer may see besides those of customers.
+enum Others {
+    /// All.
+    All,
+    /// Those that the site gives to its extensions.
+    OfHouse(Arc<Site>),
+    /// None: a client company does not know everybody who works for it.
+    Nobody,
+}
+
+/// Names of customers as the bearer of the present request may see them.
+pub struct People {
+    known: BTreeMap<String, Known>,
+    others: Others,
+}
+
+fn read(rows: &dyn RowsRead, tenant: &TenantId, id: String) -> Option<(String, Known)> {
+    let profile = read_customer(rows, tenant, &CustomerId::from(id.as_str()))?.profile;
+    let known = Known {
+        name: profile.name,
+        tier: profile.tier,
+    };
+    (!known.name.is_empty()).then_some((id, known))
+}
+
+impl People {
+    /// Reads the names of customers, unless the bearer may not see them.
+    ///
+    /// # Errors
+    /// If the request carries no token.
+    pub async fn read(context: &NodeContext, mut ids: Vec<String>) -> Result<Self, Refused> {
+        let bearer = Bearer::present()?;
+        let (tenant, site) = {
+            let state = context.state.read();
+            let tenant = tenant(&state);
+            let site = tenant.as_ref().and_then(|tenant| state.site(tenant));
+            let site = site.map(Arc::clone);
+            (tenant, site)
+        };
+        let others = match site {
+            _ if bearer.sees_names() => Others::All,
+            Some(site) if !bearer.scope.is_clients() => Others::OfHouse(site),
+            _ => Others::Nobody,
+        };
+        ids.sort_unstable();
+        ids.dedup();
+        let tenant = tenant.filter(|_| bearer.sees_names() && !ids.is_empty());
+        let Some(tenant) = tenant else {
+            let known = BTreeMap::new();
+            return Ok(Self { known, others });
+        };
+        let rows = context.cluster.rows();
+        let reading = strowger_supervisor::blocking(move || {
+            let named = ids.into_iter();
+            let named = named.filter_map(|id| read(&*rows, &tenant, id));
+            named.collect::<BTreeMap<String, Known>>()
+        });
+        let known = reading.await;
+        Ok(Self { known, others })
+    }
+
+    /// The name to show for somebody with this number: that of the customer, or else the one that is there. And the tier
+    /// of the customer.
+    pub fn named(
+        &self,
+        customer: Option<&String>,
+        (number, told): (&str, Option<String>),
+    ) -> (Option<String>, Option<String>) {
+        if let Some(known) = customer.and_then(|id| self.known.get(id)) {
+            return (Some(known.name.clone()), known.tier.clone());
+        }
+        let is_shown = |name: &String| match &self.others {
+            Others::All => true,
+            Others::OfHouse(site) => {
+                let own = site.extensions.get(&Extension::from(number));
+                own.is_some_and(|own| own.name.as_ref() == Some(name))
+            }
+            Others::Nobody => false,
+        };
+        (told.filter(is_shown), None)
+    }
+}
+
+/// Names customers in records where the rows are at hand, such as in a list that is written while it is read.
+pub struct Namer {
+    /// `None` if the bearer may not see names.
+    tenant: Option<TenantId>,
+}
+
+impl Namer {
+    /// For the bearer of the present request.
+    ///
+    /// # Errors
+    /// If the request carries no token.
+    pub fn present(context: &NodeContext) -> Result<Self, Refused> {
+        let sees_names = Bearer::present()?.sees_names();
+        let tenant = tenant(&context.state.read()).filter(|_| sees_names);
+        Ok(Self { tenant })
+    }
+
+    /// The same if people read the records. In exports, nobody is named.
+    pub fn where_read(self, is_read: bool) -> Self {
+        let tenant = self.tenant.filter(|_| is_read);
+        Self { tenant }
+    }
+
+    /// The record with the name of its customer.
+    pub fn named(&self, rows: &dyn RowsRead, record: api::Cdr) -> api::Cdr {
+        let customer = self.tenant.as_ref().zip(record.customer.clone());
+        let known = customer.and_then(|(tenant, id)| read(rows, tenant, id));
+        api::Cdr {
+            name: known.map(|(_, known)| known.name),
+            ..record
+        }
+    }
+}
+
+/// Names the parties of agents.
+///
+/// # Errors
+/// As [`People::read`].
+pub async fn name_agents(context: &NodeContext, agents: &mut [api::Agent]) -> Result<(), Refused> {
+    let with = agents.iter().filter_map(|agent| agent.with.as_ref());
+    let ids = with.filter_map(|one| one.customer.clone()).collect();
+    let people = People::read(context, ids).await?;
+    for with in agents.iter_mut().filter_map(|agent| agent.with.as_mut()) {
+        let told = (with.number.as_str(), with.name.take());
+        (with.name, with.tier) = people.named(with.customer.as_ref(), told);
+    }
+    Ok(())
+}
+
+/// Names the parties of live calls.
+///
+/// # Errors
+/// As [`People::read`].
+pub async fn name_calls(context: &NodeContext, calls: &mut [api::Call]) -> Result<(), Refused> {
+    let ids = calls.iter().filter_map(|call| call.customer.clone());
+    let people = People::read(context, ids.collect()).await?;
+    for call in calls {
+        let customer = call.customer.as_ref();
+        let (from, to) = match call.calls_out {
+            true => (None, customer),
+            false => (customer, None),
+        };
+        let (from_name, from_tier) =
+            people.named(from, (call.from.as_str(), call.from_name.take()));
+        let (to_name, to_tier) = people.named(to, (call.to.as_str(), call.to_name.take()));
+        (call.from_name, call.to_name) = (from_name, to_name);
+        call.tier = from_tier.or(to_tier);
+        for now in call.now_from.iter_mut().chain(&mut call.now_to) {
+            let told = (now.number.as_str(), now.name.take());
+            (now.name, now.tier) = people.named(now.customer.as_ref(), told);
+        }
+    }
+    Ok(())
+}
+
+/// Says in the alarms about customers with priority who that is.
+///
+/// # Errors
+/// As [`People::read`].
+pub async fn name_alarms(context: &NodeContext, alarms: &mut [api::Alarm]) -> Result<(), Refused> {
+    let is_meant = |alarm: &api::Alarm| alarm.code == code::VIP_WAITS;
+    if !alarms.iter().any(is_meant) {
+        return Ok(());
+    }
+    let mut callers: BTreeMap<String, (Option<String>, String)> = BTreeMap::new();
+    {
+        let state = context.state.read();
+        let meant = alarms.iter().filter(|alarm| is_meant(alarm));
+        for id in meant.flat_map(|alarm| &alarm.about) {
+            let call = id.parse().ok().and_then(|id: CallId| state.calls.get(&id));
+            if let Some(call) = call {
+                let customer = call.customer.as_ref().map(ToString::to_string);
+                callers.insert(id.clone(), (customer, call.from.number.clone()));
+            }
+        }
+    }
+    let ids = callers
+        .values()
+        .filter_map(|(customer, _)| customer.clone());
+    let people = People::read(context, ids.collect()).await?;
+    for alarm in alarms.iter_mut().filter(|alarm| is_meant(alarm)) {
+        let names = alarm.about.iter().map(|id| {
+            let Some((customer, number)) = callers.get(id) else {
+                return String::new();
+            };
+            let (name, _) = people.named(customer.as_ref(), (number.as_str(), None));
+            name.unwrap_or_else(|| number.clone())
+        });
+        alarm.names = names.collect();
+        if let Some(first) = alarm.names.first().filter(|name| !name.is_empty()) {
+            let named = format!("VIP {first} has waited");
+            alarm.what = alarm.what.replacen(VIP, &named, 1);
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::site::ExtensionSpec;
+
+    use super::*;
+
+    #[test]
+    fn names_that_came_with_calls_are_not_told_to_everybody() {
+        let lisa = ExtensionSpec {
+            name: Some("Lisa".to_owned()),
+            ..ExtensionSpec::default()
+        };
+        let mut site = Site::default();
+        site.extensions.insert("1001".into(), lisa);
+        for (others, wanted) in [
+            (Others::All, [true, true]),
+            (Others::OfHouse(Arc::new(site)), [true, false]),
+            (Others::Nobody, [false, false]),
+        ] {
+            let known = BTreeMap::new();
+            let people = People { known, others };
+            // Anybody can claim the number of an extension.
+            let told = ["Lisa", "Ann"].map(|name| {
+                let (name, _) = people.named(None, ("1001", Some(name.to_owned())));
+                name.is_some()
+            });
+            assert_eq!(told, wanted);
+        }
+    }
+}

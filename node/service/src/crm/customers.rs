@@ -1,0 +1,217 @@
+//! Customers as they are read from rows, and as people and tables write them.
+//!
+//! Numbers and the values of fields are normalised here, before they are proposed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use strowger_api as api;
+use strowger_core::crm::Profile;
+use strowger_core::encoding::strict;
+use strowger_core::ids::{AgentId, ClientName, CustomerId, TenantId};
+use strowger_core::limits as core_limits;
+use strowger_core::number::E164;
+use strowger_core::ports::RowsRead;
+use strowger_core::site::{Numbering, Site};
+use strowger_core::state::command::{Command, CrmChange, Reply};
+use strowger_dialplan::{numbering, phone};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::toml_reader::nearest;
+
+use super::fields;
+use crate::commit::{WORDS_MAX, commit};
+use crate::error::Refused;
+use crate::{NodeContext, limits};
+
+pub use super::name_search::by_name;
+
+/// How many things a list shows at once, if so many are wanted.
+pub fn page_limit(limit: Option<usize>) -> usize {
+    limit.unwrap_or(limits::PAGE_DEFAULT).min(limits::PAGE_MAX)
+}
+
+/// The tenant of the customers, and its site.
+pub fn desk(context: &NodeContext) -> Result<(TenantId, Arc<Site>), Refused> {
+    let state = context.state.read();
+    let row = state.sites.values().next();
+    let row =
+        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    Ok((row.site.tenant.clone(), Arc::clone(&row.site)))
+}
+
+/// Reads rows on a thread that may block, so that other requests do not wait.
+pub async fn reading<T: Send + 'static>(
+    context: &NodeContext,
+    read: impl FnOnce(&dyn RowsRead) -> T + Send + 'static,
+) -> Result<T, Refused> {
+    let rows = context.cluster.rows();
+    let reading = tokio::task::spawn_blocking(move || read(&*rows));
+    reading.await.map_err(|error| {
+        let what = error.to_string();
+        if let Ok(panic) = error.try_into_panic() {
+            strict::propagate(panic);
+        }
+        Refused(Fault::new(code::START, what, "check this node's log"))
+    })
+}
+
+/// A number to look up. Unlike one to store, it may be impossible, since such numbers may have been stored before.
+///
+/// # Errors
+/// It is no phone number.
+pub fn number_of(numbering: &Numbering, text: &str) -> Result<E164, String> {
+    let canonical = text
+        .parse::<E164>()
+        .ok()
+        .filter(|number| number.to_string() == text);
+    canonical
+        .map_or_else(|| phone::parse(numbering, text), Ok)
+        .or_else(|why| numbering::e164(numbering, text).ok_or(why))
+}
+
+/// The client company with this name, unless none is meant. One that has left the site stays where it was.
+///
+/// # Errors
+/// There is none of this name.
+pub fn client_named(
+    site: &Site,
+    name: Option<String>,
+    before: Option<&ClientName>,
+) -> Result<Option<ClientName>, String> {
+    let Some(name) = filled(name).map(ClientName::from) else {
+        return Ok(None);
+    };
+    if site.clients.contains_key(&name) || before == Some(&name) {
+        return Ok(Some(name));
+    }
+    let known = site.clients.keys().map(ClientName::as_str);
+    let meant = nearest(name.as_str(), known).map(|meant| format!(", did you mean {meant}?"));
+    let meant = meant.unwrap_or_default();
+    Err(format!("unknown client {name}{meant}"))
+}
+
+/// A text without blanks around it, unless it is empty.
+pub fn filled(text: Option<String>) -> Option<String> {
+    let text = text.map(|text| text.trim().to_owned());
+    text.filter(|text| !text.is_empty())
+}
+
+/// The refusal of a body that makes no sense.
+pub fn bad(what: String) -> Refused {
+    Refused::bad_request(what, "see /v1/openapi.json")
+}
+
+/// A customer's profile as received, before it is normalised.
+pub struct Written {
+    /// The name.
+    pub name: String,
+    /// How the customer is served; by rule if none is written.
+    pub tier: Option<String>,
+    /// Words by which a company groups its customers.
+    pub tags: Vec<String>,
+    /// Values by the names of their fields.
+    pub fields: BTreeMap<String, String>,
+    /// Telephone numbers, as written.
+    pub numbers: Vec<String>,
+    /// The agent who looks after the customer.
+    pub owner: Option<String>,
+    /// The client company to which the customer belongs.
+    pub client: Option<String>,
+}
+
+/// The profile in the form in which it is kept. `before` is the one that it replaces.
+pub fn profile(
+    site: &Site,
+    id: CustomerId,
+    written: Written,
+    before: Option<&Profile>,
+) -> Result<Profile, String> {
+    let mut numbers: Vec<E164> = Vec::new();
+    for text in written
+        .numbers
+        .iter()
+        .filter(|text| !text.trim().is_empty())
+    {
+        if numbers.len() > core_limits::CUSTOMER_NUMBERS {
+            // These are too many already, and a row may have thousands.
+            break;
+        }
+        // An impossible number that is already stored does not prevent other edits.
+        let stored = || {
+            before?
+                .numbers
+                .iter()
+                .copied()
+                .find(|number| number.to_string() == *text)
+        };
+        let number = phone::parse(&site.numbering, text).or_else(|why| stored().ok_or(why))?;
+        if !numbers.contains(&number) {
+            numbers.push(number);
+        }
+    }
+    let tags = written.tags.into_iter().map(|tag| tag.trim().to_owned());
+    let none = BTreeMap::new();
+    let old = before.map_or(&none, |before| &before.fields);
+    let client = before.and_then(|before| before.client.as_ref());
+    let profile = Profile {
+        id,
+        name: written.name.trim().to_owned(),
+        tier: filled(written.tier),
+        tags: tags.filter(|tag| !tag.is_empty()).collect(),
+        fields: fields::kept(site, &site.records.customer_fields, old, written.fields)?,
+        numbers,
+        owner: filled(written.owner).map(AgentId::from),
+        client: client_named(site, written.client, client)?,
+    };
+    profile.check().map_err(|why| api::reword(&why))?;
+    Ok(profile)
+}
+
+/// Proposes a change of customers, records or cases.
+///
+/// # Errors
+/// The state refuses it, or nobody can say what became of it.
+pub async fn propose(
+    context: &NodeContext,
+    id: Option<String>,
+    change: CrmChange,
+) -> Result<Reply, Refused> {
+    let id = id.unwrap_or_default();
+    if id.chars().count() > WORDS_MAX {
+        return Err(bad("the command id is too long".to_owned()));
+    }
+    let (tenant, _) = desk(context)?;
+    let command = Command::Crm { id, tenant, change };
+    commit(context, &command, limits::COMMIT_DEADLINE).await
+}
+
+/// The customer in a row of a table.
+///
+/// # Errors
+/// Why it cannot be taken, in words.
+pub fn line_profile(site: &Site, row: api::CustomerLine) -> Result<Profile, String> {
+    let (id, written) = line_written(row)?;
+    profile(site, id, written, None)
+}
+
+/// A row of a table: the customer it is about, and what it says.
+///
+/// # Errors
+/// It has no id.
+pub fn line_written(row: api::CustomerLine) -> Result<(CustomerId, Written), String> {
+    let id = row.id.trim();
+    if id.is_empty() {
+        return Err("missing id".to_owned());
+    }
+    let id = CustomerId::from(id);
+    let written = Written {
+        name: row.name,
+        tier: row.tier,
+        tags: row.tags,
+        fields: row.fields,
+        numbers: row.numbers,
+        owner: row.owner,
+        client: row.client,
+    };
+    Ok((id, written))
+}

@@ -1,0 +1,179 @@
+//! Notes on calls, and drafts of cases, as agents type them.
+//!
+//! A screen may send the whole text with each key. The first text is written at once, and then one each time
+//! [`limits::NOTE_EVERY`] has passed: a text that is followed by a later one meanwhile is answered, and not
+//! written. So at most one request for a call waits, and typing does not fill the log of all nodes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use strowger_core::ids::CallId;
+use strowger_core::limits::NOTE_BYTES;
+use strowger_core::state::command::Command;
+use tokio::sync::{MutexGuard, watch};
+use tokio::time::{Instant, sleep_until};
+
+use crate::commit::{commit, defect};
+use crate::error::Refused;
+use crate::security::principal::{Bearer, going_on};
+use crate::{NodeContext, limits};
+
+/// Something that is typed about a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Typed {
+    /// The note.
+    Note,
+    /// The case, or the next call.
+    Draft,
+}
+
+/// The texts that are typed now, by call and by the name of the token.
+#[derive(Default)]
+pub struct Notes(Mutex<BTreeMap<(CallId, Typed, String), Arc<Slot>>>);
+
+/// A text that is typed.
+#[derive(Default)]
+struct Slot {
+    /// The number of the text that came last.
+    newest: watch::Sender<u64>,
+    /// When a text was written last. Held while one is being written.
+    turn: tokio::sync::Mutex<Option<Instant>>,
+}
+
+impl Notes {
+    /// The slot of the present bearer for a text about a call.
+    fn slot(&self, (call, typed): (CallId, Typed)) -> Result<Arc<Slot>, Refused> {
+        let place = (call, typed, Bearer::present()?.name);
+        let mut slots = self.0.lock();
+        if !slots.contains_key(&place) {
+            slots.retain(|_, slot| Arc::strong_count(slot) > 1 || slot.is_fresh());
+        }
+        Ok(Arc::clone(slots.entry(place).or_default()))
+    }
+}
+
+impl Slot {
+    /// The number of a text that has just come.
+    fn next(&self) -> u64 {
+        let mut number = 0;
+        self.newest.send_modify(|newest| {
+            *newest += 1;
+            number = *newest;
+        });
+        number
+    }
+
+    /// True if a text was written so lately that the next one has to wait.
+    fn is_fresh(&self) -> bool {
+        let turn = self.turn.try_lock().map(|turn| *turn);
+        let last = turn.ok().flatten();
+        last.is_some_and(|last| last.elapsed() < limits::NOTE_EVERY)
+    }
+
+    /// Waits until a text has come after the one with this number.
+    async fn later_than(&self, number: u64) {
+        let mut newest = self.newest.subscribe();
+        // The sender is in this slot, so it does not end before.
+        let _ = newest.wait_for(|newest| *newest > number).await;
+    }
+
+    /// Waits until the next text may be written.
+    async fn wait_turn(&self) -> MutexGuard<'_, Option<Instant>> {
+        loop {
+            let turn = self.turn.lock().await;
+            let last: Option<Instant> = *turn;
+            let next = last.map(|last| last + limits::NOTE_EVERY);
+            let Some(next) = next.filter(|next| *next > Instant::now()) else {
+                return turn;
+            };
+            drop(turn);
+            sleep_until(next).await;
+        }
+    }
+}
+
+/// The text of a note without the letters that a note cannot have.
+///
+/// # Errors
+/// If it is too long. The note that is there stays.
+pub fn cleaned(text: &str) -> Result<String, Refused> {
+    let is_kept = |letter: &char| !letter.is_control() || matches!(letter, '\n' | '\t');
+    let text: String = text.chars().filter(is_kept).collect();
+    if text.len() > NOTE_BYTES {
+        let bytes = text.len();
+        let what = format!("the note is {bytes} bytes; the maximum is {NOTE_BYTES}");
+        return Err(Refused::bad_request(what, "shorten the note"));
+    }
+    Ok(text)
+}
+
+/// Gives the command that writes a text about a call, unless a later one comes before it may be written.
+pub async fn typed(
+    context: &Arc<NodeContext>,
+    about: (CallId, Typed),
+    command: Command,
+) -> Result<(), Refused> {
+    let slot = context.notes.slot(about)?;
+    let number = slot.next();
+    let context = Arc::clone(context);
+    // The text is written even if the page is closed meanwhile.
+    let writing = going_on(async move {
+        let mut turn = tokio::select! {
+            biased;
+            () = slot.later_than(number) => return Ok(()),
+            turn = slot.wait_turn() => turn,
+        };
+        *turn = Some(Instant::now());
+        let written = commit(&context, &command, limits::COMMIT_DEADLINE).await;
+        written.map(drop)
+    });
+    writing.await.map_err(|error| defect(&error))?
+}
+
+/// Gives a command that has the whole of these texts in it. Those that still wait are not written after that.
+pub async fn whole(
+    context: &NodeContext,
+    (call, texts): (CallId, &[Typed]),
+    command: &Command,
+) -> Result<(), Refused> {
+    let slots = texts.iter().map(|typed| context.notes.slot((call, *typed)));
+    let slots = slots.collect::<Result<Vec<Arc<Slot>>, Refused>>()?;
+    let mut turns = Vec::new();
+    for slot in &slots {
+        turns.push(slot.turn.lock().await);
+    }
+    commit(context, command, limits::COMMIT_DEADLINE).await?;
+    for (slot, mut turn) in slots.iter().zip(turns) {
+        *turn = Some(Instant::now());
+        slot.next();
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn later_text_takes_the_place_of_one_that_waits() {
+        let slot = Slot::default();
+        let first = slot.next();
+        *slot.wait_turn().await = Some(Instant::now());
+        assert!(slot.is_fresh());
+        let began = Instant::now();
+        let second = slot.next();
+        slot.later_than(first).await;
+        drop(slot.wait_turn().await);
+        assert!(began.elapsed() >= limits::NOTE_EVERY, "it had to wait");
+        assert!(!slot.is_fresh());
+        let waits = tokio::time::timeout(limits::NOTE_EVERY, slot.later_than(second));
+        assert!(waits.await.is_err(), "nothing came after the second");
+    }
+
+    #[test]
+    fn notes_keep_their_lines_and_lose_other_controls() {
+        assert_eq!(cleaned("a\r\nb\t\u{7}c").unwrap_or_default(), "a\nb\tc");
+        assert!(cleaned(&"x".repeat(NOTE_BYTES + 1)).is_err());
+    }
+}

@@ -1,0 +1,211 @@
+//! A phone in the page of an agent: its login, and the addresses at which it signals.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, OnceLock};
+
+use axum::Json;
+use axum::extract::{ConnectInfo, State};
+use axum::http::uri::Authority;
+use axum::http::{HeaderMap, header};
+use strowger_api as api;
+use strowger_core::security::access::Author;
+use strowger_core::site::{Site, TurnSpec};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::turn::ice_server;
+use strowger_platform::webrtc_login::{LASTS_MS, PageLogin};
+
+use crate::error::Refused;
+use crate::security::access_scope::AccessScope;
+use crate::security::principal::Bearer;
+use crate::{NodeContext, tenant};
+
+/// The ports for SIP over WebSocket on every service address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WebPorts {
+    /// Without TLS; for service addresses on loopback.
+    pub ws: u16,
+    /// With TLS.
+    pub wss: u16,
+}
+
+/// These ports of this node.
+#[derive(Debug, Default)]
+pub struct PagePhones(OnceLock<WebPorts>);
+
+impl PagePhones {
+    /// Sets them, once.
+    pub fn set_ports(&self, ports: WebPorts) {
+        // A second call changes nothing.
+        let _ = self.0.set(ports);
+    }
+
+    fn ports(&self) -> WebPorts {
+        let usual = WebPorts {
+            ws: 5_080,
+            wss: 5_443,
+        };
+        self.0.get().copied().unwrap_or(usual)
+    }
+}
+
+/// Where a page signals at a service address. Browsers let a page of this machine do without TLS, and no other.
+fn server(address: IpAddr, ports: WebPorts) -> String {
+    match address.is_loopback() {
+        true => format!("ws://{}", SocketAddr::new(address, ports.ws)),
+        false => format!("wss://{}", SocketAddr::new(address, ports.wss)),
+    }
+}
+
+/// The servers under `host`, if that is a public name or address of the site. Clients behind the NAT
+/// router use the node's own port; the others use the router's forwards.
+fn public_servers(site: &Site, host: &str, is_outside: bool, ports: WebPorts) -> Vec<String> {
+    let is_web = site.web.as_ref().is_some_and(|web| web.name == host);
+    let url = |port: u16| format!("wss://{host}:{port}");
+    match &site.public {
+        Some(public)
+            if is_outside
+                && (is_web || host == site.domain || host == public.address.to_string()) =>
+        {
+            site.public_wss_ports().map(url).collect()
+        }
+        _ if is_web => vec![url(ports.wss)],
+        _ => Vec::new(),
+    }
+}
+
+impl NodeContext {
+    /// All servers that a softphone may be given, for the Content-Security-Policy.
+    pub fn web_servers(&self) -> Vec<String> {
+        let mut servers = self.internal_servers();
+        for row in self.state.read().sites.values() {
+            let site = &row.site;
+            let hosts = [
+                Some(site.domain.clone()),
+                site.web.as_ref().map(|web| web.name.clone()),
+                site.public
+                    .as_ref()
+                    .map(|public| public.address.to_string()),
+            ];
+            for host in hosts.iter().flatten() {
+                for is_outside in [false, true] {
+                    servers.extend(public_servers(
+                        site,
+                        host,
+                        is_outside,
+                        self.page_phones.ports(),
+                    ));
+                }
+            }
+        }
+        servers.dedup();
+        servers
+    }
+
+    /// The servers that a client can reach the way it has reached the API.
+    fn servers_for(&self, site: &Site, client: IpAddr, headers: &HeaderMap) -> Vec<String> {
+        let host = headers
+            .get(header::HOST)
+            .and_then(|host| Authority::try_from(host.as_bytes()).ok());
+        let host = host
+            .map(|host| host.host().to_ascii_lowercase())
+            .unwrap_or_default();
+        let mut inside = site.public.iter().flat_map(|public| &public.inside);
+        let is_outside = client.is_ipv4() && !inside.any(|network| network.contains(&client));
+        let servers = public_servers(site, &host, is_outside, self.page_phones.ports());
+        if servers.is_empty() {
+            self.internal_servers()
+        } else {
+            servers
+        }
+    }
+
+    fn ice_servers(&self, site: &Site, extension: &str) -> Vec<api::IceServer> {
+        let mut servers = Vec::new();
+        for (name, spec) in &site.turn {
+            match self
+                .vault
+                .host_secret(&*self.cluster.rows(), site, &TurnSpec::secret(name))
+            {
+                Some(secret) => servers.push(ice_server(spec, secret, extension, self.now())),
+                None => {
+                    tracing::warn!(%name, "TURN secret missing; reapply the site file with its secret files")
+                }
+            }
+        }
+        servers
+    }
+
+    /// Where pages signal: the service addresses, in the order of the site. IPv6 addresses that accompany
+    /// others are left out, since the policy of a page cannot name them.
+    fn internal_servers(&self) -> Vec<String> {
+        let state = self.state.read();
+        let rows = state.addresses.values().filter(|row| row.follows.is_none());
+        let mut rows: Vec<_> = rows.collect();
+        rows.sort_unstable_by_key(|row| (row.place, row.address));
+        let ports = self.page_phones.ports();
+        rows.iter().map(|row| server(row.address, ports)).collect()
+    }
+}
+
+/// Issues SIP credentials for the agent desktop's WebRTC softphone on the agent's extension. They expire after a
+/// few minutes, or with the access token if sooner. The desktop renews them automatically.
+#[utoipa::path(post, path = "/v1/desk/phone",
+    responses((status = 200, body = api::DeskPhone), (status = 400, body = api::ErrorBody),
+        (status = 409, body = api::ErrorBody)))]
+pub async fn begin(
+    State(context): State<Arc<NodeContext>>,
+    ConnectInfo(client): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+) -> Result<Json<api::DeskPhone>, Refused> {
+    let bearer = Bearer::present()?;
+    let (Author::Token(token), AccessScope::Agent(_)) = (bearer.author, &bearer.scope) else {
+        let next = "sign in to the agent desktop with an agent token";
+        return Err(Refused::bad_request(
+            "the softphone requires an agent token",
+            next,
+        ));
+    };
+    let login = PageLogin::new(token, context.now());
+    let found = {
+        let state = context.state.read();
+        let site = tenant(&state).and_then(|tenant| state.site(&tenant).cloned());
+        site.and_then(|site| Some((login.line(&state, &site)?, site)))
+    };
+    let Some((extension, site)) = found else {
+        let what = "the agent has no extension that accepts registrations";
+        let next = "assign the agent an extension that is not a static device (no `contact` in the site file)";
+        return Err(Refused(Fault::new(code::REFUSED, what, next)));
+    };
+    let mut servers = context.servers_for(&site, client.ip().to_canonical(), &headers);
+    // Pages begin at different addresses, so that each node has some.
+    let first = usize::try_from(token.0).unwrap_or(0) % servers.len().max(1);
+    servers.rotate_left(first);
+    Ok(Json(api::DeskPhone {
+        extension: extension.to_string(),
+        domain: site.domain.clone(),
+        ice_servers: context.ice_servers(&site, extension.as_str()),
+        login: login.to_string(),
+        password: login.password(&context.vault),
+        servers,
+        ends_at: login.ends_at().rfc3339(),
+        lasts_ms: LASTS_MS,
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn page_signals_with_tls_except_on_its_own_machine() {
+        let ports = WebPorts { ws: 80, wss: 443 };
+        for (address, expected) in [
+            ("127.0.0.2", "ws://127.0.0.2:80"),
+            ("192.0.2.10", "wss://192.0.2.10:443"),
+            ("2001:db8::1", "wss://[2001:db8::1]:443"),
+        ] {
+            let address = address.parse().expect("an address");
+            assert_eq!(server(address, ports), expected);
+        }
+    }
+}

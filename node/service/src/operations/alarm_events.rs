@@ -1,0 +1,124 @@
+//! Commits cluster-wide alarms, so that each emits `alarm.raised` and `alarm.cleared`.
+//!
+//! The leader reports them. Loss of quorum cannot be committed while it lasts, so the node that had it
+//! reports it afterwards.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use strowger_core::ids::NodeId;
+use strowger_core::limits::CONDITIONS_MAX;
+use strowger_core::operations::condition::Condition;
+use strowger_core::state::command::Command;
+use strowger_core::time::TimeMs;
+use strowger_platform::fault::code;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::view::operations::alarms::Finding;
+use crate::{NodeContext, limits};
+
+/// A code and a cause.
+type Key = (String, String);
+
+fn key(alarm: &Condition) -> Key {
+    (alarm.code.clone(), alarm.key.clone())
+}
+
+/// The worst finding of each cause.
+fn by_cause(findings: &[Finding], now: TimeMs) -> BTreeMap<Key, Condition> {
+    let alarms = findings.iter().map(|one| Condition {
+        code: one.code.clone(),
+        key: one.cause.clone(),
+        severity: one.severity,
+        what: one.what.clone(),
+        next: one.next.clone(),
+        since: one.since.unwrap_or(now),
+    });
+    let mut alarms: Vec<Condition> = alarms.map(Condition::bounded).collect();
+    alarms.sort_by_key(|alarm| alarm.severity);
+    alarms
+        .into_iter()
+        .map(|alarm| (key(&alarm), alarm))
+        .collect()
+}
+
+/// Runs until the sender of `findings` is dropped.
+pub(crate) async fn publish(
+    context: Arc<NodeContext>,
+    mut findings: watch::Receiver<Vec<Finding>>,
+) {
+    let mut outage: Option<Condition> = None;
+    let mut absent_since = BTreeMap::new();
+    while findings.changed().await.is_ok() {
+        let mut active = by_cause(&findings.borrow_and_update(), context.now());
+        if context.ending.load(Ordering::Relaxed) || !context.state.read().has_level(2) {
+            continue;
+        }
+        if let Some(alarm) = active.remove(&(code::NO_QUORUM.to_owned(), String::new())) {
+            outage.get_or_insert(alarm);
+            continue;
+        }
+        if let Some(alarm) = &outage
+            && report(&context, vec![alarm.clone()], vec![key(alarm)]).await
+        {
+            outage = None;
+        }
+        let committed: Vec<_> = context
+            .state
+            .read()
+            .alarms
+            .values()
+            .map(|alarm| (key(alarm), alarm.severity))
+            .collect();
+        let absent = committed
+            .iter()
+            .filter(|(key, _)| !active.contains_key(key));
+        absent_since = absent
+            .map(|(key, _)| {
+                (
+                    key.clone(),
+                    absent_since.remove(key).unwrap_or_else(Instant::now),
+                )
+            })
+            .collect();
+        for (key, severity) in &committed {
+            if active
+                .get(key)
+                .is_some_and(|alarm| alarm.severity == *severity)
+            {
+                active.remove(key);
+            }
+        }
+        let cleared = absent_since
+            .iter()
+            .filter(|(_, since)| since.elapsed() >= limits::ALARM_GONE);
+        let cleared: Vec<Key> = cleared
+            .map(|(key, _)| key.clone())
+            .take(CONDITIONS_MAX)
+            .collect();
+        if context.cluster.leads_up_to_date() && !(active.is_empty() && cleared.is_empty()) {
+            report(
+                &context,
+                active.into_values().take(CONDITIONS_MAX).collect(),
+                cleared,
+            )
+            .await;
+        }
+    }
+}
+
+/// True if it was committed. Otherwise the next round repeats it.
+async fn report(context: &NodeContext, raised: Vec<Condition>, cleared: Vec<Key>) -> bool {
+    let command = Command::Alarms {
+        node: NodeId(context.cluster.node()),
+        raised,
+        cleared,
+    };
+    context
+        .commands
+        .propose(&command, limits::COMMIT_DEADLINE)
+        .await
+        .is_ok()
+}

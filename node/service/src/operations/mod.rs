@@ -1,0 +1,5 @@
+//! Operating a cluster: alarms, events and recovery.
+
+pub(crate) mod alarm_events;
+pub mod event_readers;
+pub mod open_alarms;

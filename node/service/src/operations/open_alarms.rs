@@ -1,0 +1,397 @@
+//! Alarms in force: from the replicated state, from the conditions that nodes report, and from
+//! what only this node sees. The log has a line when an alarm begins and when it is over.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use axum::Json;
+use axum::extract::{Path, State};
+use strowger_api as api;
+use strowger_cluster::beat;
+use strowger_core::ids::NodeId;
+use strowger_core::operations::alarm::AcknowledgementRow;
+use strowger_core::ports::NodeNumber;
+use strowger_core::state::command::Command;
+use strowger_core::time::TimeMs;
+use strowger_platform::alarms::Severity;
+use strowger_platform::fault::{code, remedy};
+
+use super::alarm_events;
+use crate::commit::{applied, commit};
+use crate::crm::customer_names::name_alarms;
+use crate::error::Refused;
+use crate::security::access_scope::AccessScope;
+use crate::security::principal::scope;
+use crate::view::operations::alarms::{Finding, alarms, findings};
+use crate::{NodeContext, limits};
+
+/// Used where the page of a code says more than fits into one line.
+const PAGE: &str = "run `strowger explain` with this error code";
+
+/// All nodes notice a fault within this time. Shorter than [`limits::ALARM_GONE`], so that a recurrence is new.
+const NOTICED_WITHIN_MS: u64 = 5_000;
+
+/// Alarms that only depend on the clock, such as an overdue backup, are noticed within this time.
+const IDLE_INTERVAL: Duration = Duration::from_secs(3);
+
+/// A code and a cause.
+type Cause = (String, String);
+
+/// Since when causes exist, as this node saw them.
+#[derive(Default)]
+pub struct OpenAlarms(parking_lot::Mutex<BTreeMap<Cause, OpenAlarm>>);
+
+/// A cause that exists now.
+#[derive(Clone, Debug)]
+struct OpenAlarm {
+    since: TimeMs,
+    last: TimeMs,
+    what: String,
+}
+
+impl OpenAlarms {
+    /// Takes in the findings of `now`. Returns those with a new cause, and the causes that are
+    /// over.
+    fn note(&self, found: &[Finding], now: TimeMs) -> (Vec<Finding>, Vec<(Cause, String)>) {
+        let mut open = self.0.lock();
+        let mut new = Vec::new();
+        for one in found {
+            let cause = (one.code.clone(), one.cause.clone());
+            match open.get_mut(&cause) {
+                Some(alarm) => alarm.last = now,
+                None => {
+                    new.push(one.clone());
+                    let alarm = OpenAlarm {
+                        since: now,
+                        last: now,
+                        what: one.what.clone(),
+                    };
+                    open.insert(cause, alarm);
+                }
+            }
+        }
+        let gone = limits::ALARM_GONE.as_millis();
+        let mut over = Vec::new();
+        open.retain(|cause, alarm| {
+            let stays = u128::from(now.distance(alarm.last)) < gone;
+            if !stays {
+                over.push((cause.clone(), std::mem::take(&mut alarm.what)));
+            }
+            stays
+        });
+        (new, over)
+    }
+
+    fn since(&self, code: &str, cause: &str) -> Option<TimeMs> {
+        let open = self.0.lock();
+        let alarm = open.get(&(code.to_owned(), cause.to_owned()));
+        alarm.map(|alarm| alarm.since)
+    }
+}
+
+/// Nodes that were admitted and have never started, and since when this node knows that.
+#[derive(Default)]
+pub struct Newcomers(parking_lot::Mutex<BTreeMap<NodeNumber, TimeMs>>);
+
+impl Newcomers {
+    fn note(&self, awaited: &[NodeNumber], now: TimeMs) {
+        let mut known = self.0.lock();
+        known.retain(|node, _| awaited.contains(node));
+        for node in awaited {
+            known.entry(*node).or_insert(now);
+        }
+    }
+
+    /// Those that had time to start.
+    fn findings(&self, now: TimeMs) -> Vec<Finding> {
+        let known = self.0.lock();
+        let late = known
+            .iter()
+            .filter(|(_, since)| now.since(**since) >= limits::NEWCOMER_LATE_MS);
+        let finding = |(node, since): (&NodeNumber, &TimeMs)| {
+            let node = NodeId(*node);
+            let what = format!("{node} joined the cluster but never started");
+            let next = "start the daemon on its host; check its log if it fails to start";
+            Finding {
+                severity: Severity::Warning,
+                since: Some(*since),
+                ..Finding::new(code::NODE_AWAITED, node, what, next)
+            }
+        };
+        late.map(finding).collect()
+    }
+}
+
+impl NodeContext {
+    /// Alarms in force that a token sees, worst first, one for each cause.
+    pub fn alarms(&self, scope: &AccessScope) -> Vec<api::Alarm> {
+        let now = self.now();
+        let mut found = self.all_findings(now);
+        {
+            let state = self.state.read();
+            for one in &mut found {
+                let covers = |row: &&AcknowledgementRow| {
+                    self.began(one, now) <= row.at && row.faults.contains(&fingerprint(one))
+                };
+                one.acknowledged_by = state
+                    .acknowledgements
+                    .get(&one.code)
+                    .filter(covers)
+                    .map(|row| row.by.clone());
+            }
+        }
+        if !scope.is_everything() {
+            let state = self.state.read();
+            found.retain(|one| scope.sees_finding(&state, one));
+        }
+        if scope.is_clients() {
+            found.iter_mut().for_each(Finding::tell_client);
+        }
+        alarms(found, |code, cause| {
+            self.open_alarms.since(code, cause).unwrap_or(now)
+        })
+    }
+
+    fn all_findings(&self, now: TimeMs) -> Vec<Finding> {
+        let mut found = self.findings(now);
+        found.extend(self.peer_conditions());
+        // This node's own conditions are known here before the log has them.
+        let (own, told) = (NodeId(self.cluster.node()), self.conditions.list());
+        found.extend(told.iter().map(|one| Finding::told(own, one)));
+        found
+    }
+
+    /// The start of a fault. If the state has none, each node notices it at a slightly different time.
+    fn began(&self, finding: &Finding, now: TimeMs) -> TimeMs {
+        let noticed = || {
+            self.open_alarms
+                .since(&finding.code, &finding.cause)
+                .unwrap_or(now)
+        };
+        finding
+            .since
+            .unwrap_or_else(|| noticed().before(NOTICED_WITHIN_MS))
+    }
+
+    fn peer_conditions(&self) -> Vec<Finding> {
+        let state = self.state.read();
+        let peers = state
+            .nodes
+            .values()
+            .filter(|node| node.up && node.id.0 != self.cluster.node());
+        peers
+            .flat_map(|node| {
+                node.conditions
+                    .iter()
+                    .map(|one| Finding::told(node.id, one))
+            })
+            .collect()
+    }
+
+    /// Findings that are no condition of a node.
+    fn findings(&self, now: TimeMs) -> Vec<Finding> {
+        let own = NodeId(self.cluster.node());
+        let mut found = self.agreement(own);
+        found.extend(self.newcomers.findings(now));
+        for what in self.broken.lock().iter() {
+            found.push(Finding::new(code::INVARIANT, what, what.clone(), PAGE));
+        }
+        let state = self.state.read();
+        for node in state.nodes.values() {
+            if let Some(index) = node.diverged {
+                let id = node.id;
+                let what =
+                    format!("the state of {id} diverged from the majority at log index {index}");
+                let next = remedy("SW0403").unwrap_or(PAGE);
+                found.push(Finding::new("SW0403", id, what, next));
+            }
+        }
+        if state.compare.undecided {
+            let index = state.compare.index;
+            let what =
+                format!("node states diverged at log index {index}, and no state has a majority");
+            found.push(Finding::new(code::INVARIANT, "compare", what, PAGE));
+        }
+        found.extend(findings(&state, now));
+        self.add_unavailable(&mut found);
+        found
+    }
+
+    /// Findings about the cluster: which nodes take part, and whether one leads.
+    fn agreement(&self, own: NodeId) -> Vec<Finding> {
+        let mut found = Vec::new();
+        for (node, theirs) in self.cluster.incompatible() {
+            let (node, ours) = (NodeId(node), self.cluster.build());
+            let what = format!("{node} was refused: its build {theirs} cannot run with {ours}");
+            let next = "install the same build on all nodes; see `strowger explain SW0428`";
+            found.push(Finding::new("SW0428", node, what, next));
+        }
+        for node in self.cluster.forgetful() {
+            let node = NodeId(node);
+            let what =
+                format!("{node} restarted with stale data, missing writes it had acknowledged");
+            let next = remedy("SW0407").unwrap_or(PAGE);
+            found.push(Finding::new("SW0407", node, what, next));
+        }
+        let members = self.cluster.members();
+        let reach = self.reach(&members);
+        if reach.cut_off {
+            let silent: Vec<String> = reach.silent().iter().map(ToString::to_string).collect();
+            let mut what = format!("{own} has no quorum: new calls are rejected");
+            if !silent.is_empty() {
+                what.push_str(&format!("; no response from {}", silent.join(", ")));
+            }
+            let next = "start the nodes that are down and check the network between them; if all hosts \
+             changed IP address, run `strowgerd move` on each";
+            found.push(Finding::new(code::NO_QUORUM, "", what, next));
+        }
+        found
+    }
+}
+
+/// Writes a line into the log when an alarm begins and when it is over.
+pub async fn watch(context: Arc<NodeContext>) {
+    let (latest, findings) = tokio::sync::watch::channel(Vec::new());
+    context.spawn("alarm-events", move |context| {
+        alarm_events::publish(context, findings.clone())
+    });
+    let mut every = beat::every(limits::CHECK_INTERVAL);
+    let (mut events, mut applied) = (context.cluster.events(), context.cluster.applied());
+    let (mut found, mut unsettled_at) = (Vec::new(), Instant::now());
+    loop {
+        every.tick().await;
+        // Clearing an alarm and declaring loss of quorum both take several rounds.
+        if unsettled_at.elapsed() > 2 * limits::ALARM_GONE && context.reaches_majority() {
+            tokio::select! {
+                _ = applied.changed() => {}
+                _ = events.recv() => unsettled_at = Instant::now(),
+                Some(()) = threshold_exceeded(&context) => {}
+                () = tokio::time::sleep_until(beat::within(IDLE_INTERVAL)) => {}
+            }
+            context.open_alarms.note(&found, context.now());
+        }
+        applied.mark_unchanged();
+        events = events.resubscribe();
+        let (now, count) = (context.now(), found.len());
+        found = context.findings(now);
+        latest.send_replace(found.clone());
+        found.extend(context.peer_conditions());
+        let (new, over) = context.open_alarms.note(&found, now);
+        if found.len() != count || !new.is_empty() {
+            unsettled_at = Instant::now();
+        }
+        if context.ending.load(Ordering::Relaxed) {
+            continue;
+        }
+        for one in new {
+            let (code, what) = (one.code, one.what);
+            tracing::warn!(code, what, next = one.next, "alarm");
+        }
+        for ((code, _), what) in over {
+            tracing::info!(code, what, "alarm cleared");
+        }
+    }
+}
+
+async fn threshold_exceeded(context: &NodeContext) -> Option<()> {
+    context
+        .gauges
+        .actors()?
+        .context
+        .threshold_exceeded
+        .notified()
+        .await;
+    Some(())
+}
+
+/// Notes which nodes were admitted and have not started. Only this task waits for the disk.
+pub async fn watch_newcomers(context: Arc<NodeContext>) {
+    let mut every = tokio::time::interval(limits::NEWCOMER_LOOK);
+    every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            () = context.stop.cancelled() => return,
+            _ = every.tick() => {}
+        }
+        let cluster = context.cluster.clone();
+        let reading = tokio::task::spawn_blocking(move || cluster.awaited());
+        if let Ok(awaited) = reading.await {
+            context.newcomers.note(&awaited, context.now());
+        }
+    }
+}
+
+/// Lists active alarms, one per cause, most severe first.
+#[utoipa::path(get, path = "/v1/alarms", responses((status = 200, body = [api::Alarm])))]
+pub async fn list(
+    State(context): State<Arc<NodeContext>>,
+) -> Result<Json<Vec<api::Alarm>>, Refused> {
+    let mut alarms = context.alarms(&scope());
+    name_alarms(&context, &mut alarms).await?;
+    Ok(Json(alarms))
+}
+
+/// Acknowledges the active alarms with a code, until they clear, spread or change severity.
+#[utoipa::path(post, path = "/v1/alarms/{code}/acknowledge", params(("code" = String, Path)),
+    responses((status = 200), (status = 404, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
+pub async fn acknowledge(
+    State(context): State<Arc<NodeContext>>,
+    Path(code): Path<String>,
+) -> Result<Json<serde_json::Value>, Refused> {
+    let (code, now) = (code.to_uppercase(), context.now());
+    let mut found = context.all_findings(now);
+    found.retain(|one| one.code == code);
+    let latest = found.iter().map(|one| context.began(one, now)).max();
+    let at = latest
+        .ok_or_else(|| Refused::not_found(format!("active alarm {code}")))?
+        .max(now);
+    let row = AcknowledgementRow {
+        code: code.clone(),
+        by: String::new(),
+        at,
+        faults: found.iter().map(fingerprint).collect(),
+    };
+    commit(
+        &context,
+        &Command::Acknowledge(row),
+        limits::COMMIT_DEADLINE,
+    )
+    .await?;
+    applied(&context, |state| {
+        state
+            .acknowledgements
+            .get(&code)
+            .is_some_and(|row| row.at >= at)
+    })
+    .await;
+    Ok(Json(
+        serde_json::json!({ "code": code, "count": found.len() }),
+    ))
+}
+
+fn fingerprint(finding: &Finding) -> u64 {
+    let text = [&finding.cause, &finding.about, finding.severity.as_str()].join("\n");
+    let hash = blake3::hash(text.as_bytes());
+    u64::from_be_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn newcomer_that_does_not_start_is_an_alarm_after_a_while() {
+        let newcomers = Newcomers::default();
+        newcomers.note(&[2], TimeMs(1_000));
+        let late = TimeMs(1_000 + limits::NEWCOMER_LATE_MS);
+        newcomers.note(&[2, 3], late);
+        assert!(newcomers.findings(TimeMs(2_000)).is_empty());
+        let found = newcomers.findings(late);
+        let about: Vec<&str> = found.iter().map(|one| one.about.as_str()).collect();
+        assert_eq!(about, ["node_2"], "node_3 has time left");
+        newcomers.note(&[3], late);
+        assert!(newcomers.findings(late).is_empty(), "node_2 has started");
+    }
+}

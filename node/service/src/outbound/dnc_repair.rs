@@ -1,0 +1,166 @@
+//! Do-not-call (DNC) entries whose number cannot exist, and the real numbers they stand for.
+//!
+//! `apply` compares numbers exactly, so the real number needs its own entry. The malformed one
+//! stays: it is the record of the opt-out, and it blocks tasks with the same malformed number,
+//! which a carrier may still connect.
+
+use std::collections::BTreeSet;
+
+use strowger_core::ids::TenantId;
+use strowger_core::limits::TASK_TEXT_BYTES;
+use strowger_core::number::E164;
+use strowger_core::outbound::task::{keys, read_opt_out};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::Site;
+use strowger_core::state::command::{CrmChange, NewOptOut, TaskChange};
+use strowger_dialplan::phone;
+use strowger_platform::fault::{Fault, code};
+
+use crate::crm::customers::{desk, propose, reading};
+use crate::error::Refused;
+use crate::{NodeContext, limits};
+
+/// Removes a number, and first the malformed entries from which it would be restored.
+///
+/// # Errors
+/// The number is not listed, or a commit fails.
+pub async fn remove(context: &NodeContext, number: E164) -> Result<(), Refused> {
+    let (_, site) = desk(context)?;
+    let malformed = reading(context, move |rows| malformed_entries(rows, &site, number)).await?;
+    for number in malformed.into_iter().chain([number]) {
+        propose(context, None, CrmChange::Task(TaskChange::OptIn { number })).await?;
+    }
+    Ok(())
+}
+
+/// Waits until this node has checked the DNC list after its start.
+///
+/// # Errors
+/// The check is still running.
+pub async fn until_checked(context: &NodeContext) -> Result<(), Refused> {
+    let Some(host) = context.gauges.actors() else {
+        return Ok(());
+    };
+    let checked = tokio::time::timeout(limits::COMMIT_DEADLINE, host.context.until_dnc_checked());
+    checked.await.map_err(|_| {
+        let what = "this node is still checking the do-not-call list";
+        Refused(Fault::new(code::BUSY, what, "try again in a few seconds"))
+    })
+}
+
+/// The entries that are missing for a malformed one to block its real number.
+pub fn missing_entries(rows: &dyn RowsRead, site: &Site, malformed: E164) -> Vec<NewOptOut> {
+    let mut numbers = phone::corrections(&site.numbering, malformed);
+    numbers.retain(|number| read_opt_out(rows, &site.tenant, *number).is_none());
+    // Read in the opposite order to the writes of `remove`, so that a concurrent removal is seen.
+    let Some(original) = read_opt_out(rows, &site.tenant, malformed) else {
+        return Vec::new();
+    };
+    let mut why = format!("corrected from {}", abbreviated(malformed));
+    if !original.why.is_empty() {
+        why = format!("{why}: {}", original.why);
+    }
+    while why.len() > TASK_TEXT_BYTES {
+        why.pop();
+    }
+    let entry = |number| NewOptOut {
+        number,
+        why: why.clone(),
+        call: original.call,
+    };
+    numbers.into_iter().map(entry).collect()
+}
+
+/// The last four digits, for texts shown to tokens that may not see phone numbers.
+pub fn abbreviated(number: E164) -> String {
+    format!("…{:04}", u64::from_be_bytes(number.to_be_bytes()) % 10_000)
+}
+
+/// The number that follows a prefix in a key.
+pub fn number_in_key(key: &[u8], prefix: &[u8]) -> Option<E164> {
+    let bytes = key.strip_prefix(prefix)?.first_chunk::<8>()?;
+    E164::from_digits(&u64::from_be_bytes(*bytes).to_string())
+}
+
+/// The malformed entries that stand for a listed number.
+fn malformed_entries(rows: &dyn RowsRead, site: &Site, real: E164) -> BTreeSet<E164> {
+    let mut found = BTreeSet::new();
+    let is_listed = |number: &E164| read_opt_out(rows, &site.tenant, *number).is_some();
+    if !is_listed(&real) {
+        return found;
+    }
+    for range in phone::malformed_ranges(&site.numbering, real) {
+        let next = |number: &E164| next_entry(rows, &site.tenant, *number);
+        let numbers = std::iter::successors(Some(*range.start()), next);
+        found.extend(numbers.take_while(|number| range.contains(number)));
+    }
+    found.retain(|number| {
+        phone::corrections(&site.numbering, *number).contains(&real) && is_listed(number)
+    });
+    found
+}
+
+fn next_entry(rows: &dyn RowsRead, tenant: &TenantId, after: E164) -> Option<E164> {
+    let (prefix, after) = (keys::opt_outs(tenant), keys::opt_out(tenant, after));
+    let (key, _) = rows
+        .scan(Table::OptOut, &prefix, Some(after.as_slice()), 1)
+        .pop()?;
+    number_in_key(&key, &prefix)
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::outbound::task::OptOut;
+    use strowger_core::state::engine::store::encode_row;
+    use strowger_core::time::TimeMs;
+    use strowger_kit::rows::MemRows;
+
+    use super::*;
+
+    fn add(rows: &mut MemRows, site: &Site, number: E164) {
+        let entry = OptOut {
+            client: None,
+            tenant: site.tenant.clone(),
+            number,
+            at: TimeMs(1),
+            by: Default::default(),
+            why: "letter".to_owned(),
+            call: None,
+        };
+        rows.replace(
+            Table::OptOut,
+            &keys::opt_out(&site.tenant, number),
+            encode_row(&entry),
+        );
+    }
+
+    #[test]
+    fn the_real_number_is_added_once_and_stays_removed() {
+        let (site, mut rows) = (Site::default(), MemRows::default());
+        let [real, with_zero, with_extension, other] = [
+            "+442079460456",
+            "+4402079460456",
+            "+44207946045612",
+            "+4402079460457",
+        ]
+        .map(|text| text.parse::<E164>().expect(text));
+        for number in [with_zero, with_extension, other] {
+            add(&mut rows, &site, number);
+        }
+        let expected = NewOptOut {
+            number: real,
+            why: "corrected from …0456: letter".to_owned(),
+            call: None,
+        };
+        assert_eq!(missing_entries(&rows, &site, with_zero), [expected]);
+        add(&mut rows, &site, real);
+        assert!(missing_entries(&rows, &site, with_zero).is_empty());
+
+        let malformed = malformed_entries(&rows, &site, real);
+        assert_eq!(malformed, BTreeSet::from([with_zero, with_extension]));
+        for number in malformed.into_iter().chain([real]) {
+            rows.lose(Table::OptOut, &keys::opt_out(&site.tenant, number));
+        }
+        assert!(missing_entries(&rows, &site, with_zero).is_empty());
+    }
+}

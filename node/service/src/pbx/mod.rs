@@ -1,0 +1,3 @@
+//! PBX: extensions, phones and the dial plan.
+
+pub mod provisioning;

@@ -1,0 +1,4 @@
+//! Access to call recordings.
+
+pub mod links;
+pub mod playback_audit;

@@ -1,0 +1,800 @@
+//! Access scope.
+//!
+//! Which things of the exchange an access token sees: all of them, those of its queues, of its client
+//! company, or of its agent. Lists, figures, records and events are all narrowed here.
+//!
+//! Pure functions of the state. The operations a role may use are in `operations` in `node/context`.
+
+mod cases;
+mod conversations;
+mod reviews;
+mod withheld;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use strowger_core::acd::abandoned::UnreachedRow;
+use strowger_core::acd::agent::{Activity, AgentRow};
+use strowger_core::acd::outage::OutageRow;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::{CallRow, LegRole};
+use strowger_core::ids::{AgentId, CallId, CampaignName, ClientName, Extension, QueueName};
+use strowger_core::operations::event::{EventRow, Value};
+use strowger_core::recording::RecordingRow;
+use strowger_core::security::access::TokenSpec;
+use strowger_core::site::{AgentSpec, Listening, Site};
+use strowger_core::state::{SiteRow, State};
+use strowger_core::statistics::tally::Subject;
+use strowger_platform::fault::code;
+use strowger_statistics::Of;
+
+use crate::limits;
+use crate::view::operations::alarms::Finding;
+
+pub use self::cases::{CaseSight, customer_at_hand};
+pub use self::conversations::customers_in_inbox;
+pub use self::withheld::{ANONYMOUS, Withheld};
+
+/// The things that a token sees.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum AccessScope {
+    /// Everything.
+    #[default]
+    Everything,
+    /// These queues, with their agents, calls, records and figures.
+    Queues(BTreeSet<QueueName>),
+    /// This client company: its queues, calls, records, recordings and figures. Whatever belongs to
+    /// another one in part is hidden: a call that was passed on there, and agents who serve both.
+    Client(ClientPart),
+    /// This agent: state, calls and records, and the customer of the present talk.
+    Agent(AgentId),
+}
+
+/// The part of an exchange that belongs to a client company.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClientPart {
+    /// Its name.
+    pub name: ClientName,
+    /// Its queues.
+    pub queues: BTreeSet<QueueName>,
+    /// True for the client's administrator.
+    pub is_admin: bool,
+}
+
+impl ClientPart {
+    /// True if a call of this client company was in no queue of another one.
+    fn has<'q>(
+        &self,
+        client: Option<&ClientName>,
+        mut queues: impl Iterator<Item = &'q QueueName>,
+    ) -> bool {
+        client == Some(&self.name) && queues.all(|queue| self.queues.contains(queue))
+    }
+}
+
+/// A thing that may be seen or not, by its id or name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Thing<'a> {
+    /// An agent.
+    Agent(&'a str),
+    /// A queue.
+    Queue(&'a str),
+    /// A live call.
+    Call(&'a str),
+    /// A callback.
+    Callback(&'a str),
+    /// A customer.
+    Customer(&'a str),
+    /// An extension, to change what it has set.
+    Extension(&'a str),
+}
+
+impl<'a> Thing<'a> {
+    /// The thing that a field of a command, or a list of the interface, is about; `None` for
+    /// fields that say something else.
+    pub fn named(field: &str, name: &'a str) -> Option<Self> {
+        match field {
+            "agent" | "agents" => Some(Self::Agent(name)),
+            "queue" | "queues" => Some(Self::Queue(name)),
+            "call" | "calls" => Some(Self::Call(name)),
+            "callback" | "callbacks" => Some(Self::Callback(name)),
+            "customer" | "customers" => Some(Self::Customer(name)),
+            "extension" => Some(Self::Extension(name)),
+            _ => None,
+        }
+    }
+}
+
+impl AccessScope {
+    /// The things that a token with these properties sees.
+    pub fn of(state: &State, spec: &TokenSpec) -> Self {
+        match (&spec.agent, &spec.client) {
+            (Some(agent), _) => Self::Agent(agent.clone()),
+            (None, Some(client)) => Self::client_scope(state, client, spec.is_client_admin),
+            (None, None) if spec.queues.is_empty() => Self::Everything,
+            (None, None) => Self::Queues(spec.queues.clone()),
+        }
+    }
+
+    /// The things of a client company, as the site says now; nothing if there is none of this name.
+    pub fn of_client(state: &State, name: &ClientName) -> Self {
+        Self::client_scope(state, name, false)
+    }
+
+    fn client_scope(state: &State, name: &ClientName, is_admin: bool) -> Self {
+        let mut sites = state.sites.values();
+        let spec = sites.find_map(|row| row.site.clients.get(name));
+        Self::Client(ClientPart {
+            name: name.clone(),
+            queues: spec.map(|spec| spec.queues.clone()).unwrap_or_default(),
+            is_admin,
+        })
+    }
+
+    /// True if only one client company is seen.
+    pub fn is_clients(&self) -> bool {
+        matches!(self, Self::Client(_))
+    }
+
+    /// The client of a client scope.
+    pub fn client(&self) -> Option<&ClientName> {
+        match self {
+            Self::Client(part) => Some(&part.name),
+            Self::Everything | Self::Queues(_) | Self::Agent(_) => None,
+        }
+    }
+
+    /// True for a client's administrator.
+    pub fn is_client_admin(&self) -> bool {
+        matches!(self, Self::Client(part) if part.is_admin)
+    }
+
+    /// True if nothing is hidden.
+    pub fn is_everything(&self) -> bool {
+        *self == Self::Everything
+    }
+
+    /// True unless the thing is hidden. A live call or callback that does not exist is not hidden:
+    /// the answer is then that there is none.
+    pub fn sees(&self, state: &State, thing: Thing<'_>) -> bool {
+        if self.is_everything() {
+            return true;
+        }
+        match thing {
+            Thing::Agent(name) => match self {
+                Self::Agent(own) => own.as_str() == name,
+                Self::Everything | Self::Queues(_) | Self::Client(_) => {
+                    let is_staff = spec_of(state, name).is_some_and(|spec| self.has_staff(spec));
+                    let rows = state
+                        .sites
+                        .keys()
+                        .filter_map(|tenant| state.agents.get(&(tenant.clone(), name.into())));
+                    let mut loans = rows.flat_map(|row| row.loans.keys());
+                    if self.is_clients() {
+                        is_staff && loans.all(|queue| self.has_queue(queue))
+                    } else {
+                        is_staff || loans.any(|queue| self.has_queue(queue))
+                    }
+                }
+            },
+            Thing::Queue(name) => self.has_queue(&QueueName::from(name)),
+            Thing::Call(id) => {
+                let call = id.parse().ok().and_then(|id: CallId| state.calls.get(&id));
+                call.is_none_or(|call| self.has_call(state, call))
+            }
+            Thing::Callback(id) => {
+                let id = id.parse().ok();
+                let row = id.and_then(|id: CallId| state.callbacks.get(&id));
+                row.is_none_or(|row| self.has_queue(&row.queue))
+            }
+            Thing::Customer(id) => self.has_customer(state, id),
+            Thing::Extension(number) => self.has_extension(state, number),
+        }
+    }
+
+    /// True for the extension of the agent, or of agents who serve the queues, as the site says:
+    /// anybody could sign in at another one.
+    fn has_extension(&self, state: &State, number: &str) -> bool {
+        let sites = state.sites.values();
+        let mut agents = sites.flat_map(|row| &row.site.agents);
+        agents.any(|(id, spec)| {
+            let works_there = spec
+                .extension
+                .as_ref()
+                .is_some_and(|own| own.as_str() == number);
+            works_there
+                && match self {
+                    Self::Everything => true,
+                    Self::Queues(_) | Self::Client(_) => self.has_staff(spec),
+                    Self::Agent(own) => own == id,
+                }
+        })
+    }
+
+    /// True if figures of this kind and name are not hidden.
+    pub fn sees_figures(&self, state: &State, of: Of, name: &str) -> bool {
+        match of {
+            Of::Queue => self.sees(state, Thing::Queue(name)),
+            Of::Agent => self.sees(state, Thing::Agent(name)),
+            Of::Channel => self.sees(
+                state,
+                Thing::Queue(strowger_statistics::channels::owner(name)),
+            ),
+            Of::AgentChannel => self.sees(
+                state,
+                Thing::Agent(strowger_statistics::channels::owner(name)),
+            ),
+            Of::Client if self.is_clients() => {
+                matches!(self, Self::Client(part) if part.name.as_str() == name)
+            }
+            Of::Client | Of::Team | Of::Tier | Of::Ivr | Of::Tenant => self.is_everything(),
+        }
+    }
+
+    /// True if the counts of this subject are not hidden.
+    pub fn sees_subject(&self, state: &State, subject: &Subject) -> bool {
+        match subject {
+            Subject::Queue(queue) | Subject::ChannelQueue(_, queue) => {
+                self.sees(state, Thing::Queue(queue.as_str()))
+            }
+            Subject::Agent(agent) | Subject::ChannelAgent(_, agent) => {
+                self.sees(state, Thing::Agent(agent.as_str()))
+            }
+            Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => self.is_everything(),
+        }
+    }
+
+    /// True if a fault concerns what is seen.
+    pub fn sees_finding(&self, state: &State, finding: &Finding) -> bool {
+        let about = finding.about.as_str();
+        match finding.code.as_str() {
+            _ if self.is_everything() => true,
+            code::QUEUE_STARVED => self.sees(state, Thing::Queue(about)),
+            code::STORAGE_QUOTA | code::CHANNEL_QUOTA => {
+                self.sees_figures(state, Of::Client, about)
+            }
+            code::MESSAGE_PROBLEMS => {
+                let mut accounts = state.sites.values().flat_map(|row| &row.site.accounts);
+                accounts.any(|(id, spec)| id.as_str() == about && self.has_queue(&spec.queue))
+            }
+            code::TARGET_BREACHED => {
+                let mut targets = state
+                    .sites
+                    .values()
+                    .filter_map(|row| row.site.targets.get(about));
+                targets.any(|spec| self.sees_target(spec))
+            }
+            code::VIP_WAITS => self.sees(state, Thing::Call(about)),
+            code::OUTAGE_MODE => state
+                .outages
+                .get(about)
+                .is_some_and(|row| self.sees_outage(row)),
+            code::AGENT_MISSED
+            | code::PAUSE_OVERDUE
+            | code::HOLD_LONG
+            | code::AGENT_HELP
+            | code::OUTCOME_MISSING => self.sees(state, Thing::Agent(about)),
+            code::CAMPAIGN_IDLE => {
+                let name = CampaignName::from(about);
+                let mut sites = state.sites.values();
+                sites.any(|row| self.sees_campaign(&row.site, &name))
+            }
+            _ => false,
+        }
+    }
+
+    /// True if an outage affects only queues of this scope, which may then end it.
+    pub fn owns_outage(&self, row: &OutageRow) -> bool {
+        self.is_everything()
+            || !row.queues.is_empty() && row.queues.iter().all(|queue| self.has_queue(queue))
+    }
+
+    /// True if an outage is not hidden. Supervisors also see a wider one that affects their queues; clients do not.
+    pub fn sees_outage(&self, row: &OutageRow) -> bool {
+        self.owns_outage(row)
+            || matches!(self, Self::Queues(own) if row.queues.is_empty() || !own.is_disjoint(&row.queues))
+    }
+
+    /// True if the record of a call is not hidden.
+    pub fn sees_record(&self, row: &CdrRow) -> bool {
+        match self {
+            Self::Everything => true,
+            Self::Queues(queues) => row.queues().any(|queue| queues.contains(queue)),
+            Self::Client(part) => part.has(row.client.as_ref(), row.queues()),
+            Self::Agent(own) => row.agents().any(|agent| agent == own),
+        }
+    }
+
+    /// True if a recording is not hidden. Those who see some queues see one only if it has no talk of
+    /// another queue in it. Messages are not seen here, but in their mailboxes.
+    pub fn sees_recording(&self, row: &RecordingRow) -> bool {
+        if let Some(training) = &row.training {
+            return self.sees_training(training);
+        }
+        match self {
+            _ if row.is_message => false,
+            Self::Everything => true,
+            Self::Queues(queues) => !row.queues.is_empty() && row.queues.is_subset(queues),
+            Self::Client(part) => part.has(row.client.as_ref(), row.queues.iter()),
+            Self::Agent(own) => row.agents.contains(own),
+        }
+    }
+
+    /// Training is visible to the trainee and the trainee's supervisors, never to a client.
+    pub fn sees_training(&self, training: &strowger_core::training::Training) -> bool {
+        match self {
+            Self::Everything => true,
+            Self::Queues(queues) => !training.queues.is_disjoint(queues),
+            Self::Client(_) => false,
+            Self::Agent(own) => training.agent == *own,
+        }
+    }
+
+    /// True if a campaign is not hidden: its figures, its tasks and their calls.
+    pub fn sees_campaign(&self, site: &Site, name: &CampaignName) -> bool {
+        let Some(spec) = site.campaign(name) else {
+            return self.is_everything();
+        };
+        match self {
+            Self::Everything => true,
+            Self::Queues(_) => {
+                let queue = spec.queue.as_ref();
+                queue.is_some_and(|queue| self.has_queue(queue))
+            }
+            Self::Client(part) => site.client_of_campaign(spec) == Some(&part.name),
+            Self::Agent(own) => {
+                let agent = site.agents.get(own);
+                agent.is_some_and(|agent| spec.invites(own, agent))
+            }
+        }
+    }
+
+    /// True if a caller who gave up is not hidden.
+    pub fn sees_unreached(&self, row: &UnreachedRow) -> bool {
+        match self {
+            Self::Client(part) => part.has(row.client.as_ref(), std::iter::once(&row.queue)),
+            _ => self.has_queue(&row.queue),
+        }
+    }
+
+    /// True if a queue is in scope.
+    pub fn has_queue(&self, queue: &QueueName) -> bool {
+        match self {
+            Self::Everything => true,
+            Self::Queues(queues) => queues.contains(queue),
+            Self::Client(part) => part.queues.contains(queue),
+            Self::Agent(_) => false,
+        }
+    }
+
+    /// True if an agent with these properties serves one of the queues, and for a client company none of
+    /// another one.
+    fn has_staff(&self, spec: &AgentSpec) -> bool {
+        let mut queues = spec.queues.iter();
+        match self {
+            Self::Client(part) => !spec.queues.is_empty() && spec.queues.is_subset(&part.queues),
+            _ => queues.any(|queue| self.has_queue(queue)),
+        }
+    }
+
+    /// True if a call is in scope. Its row need not be in the state any more.
+    pub fn has_call(&self, state: &State, call: &CallRow) -> bool {
+        if let Some(training) = &call.training {
+            return self.sees_training(training);
+        }
+        let Self::Agent(own) = self else {
+            let origin = call
+                .callback
+                .and_then(|origin| state.callbacks.get(&origin));
+            let talks = call.transfers.iter().filter_map(|one| one.talk.as_ref());
+            let visit = call.visit.as_ref().map(|visit| &visit.queue);
+            let queues = visit
+                .into_iter()
+                .chain(origin.map(|origin| &origin.queue))
+                .chain(
+                    call.outage
+                        .as_ref()
+                        .and_then(|heard| heard.queue.as_ref())
+                        .filter(|_| visit.is_none()),
+                )
+                .chain(talks.filter_map(|talk| talk.queue.as_ref()));
+            if let Self::Client(part) = self {
+                let left = call.exits.iter().map(|exit| &exit.queue);
+                return part.has(call.client.as_ref(), queues.chain(left));
+            }
+            return queues
+                .chain(state.campaign_queue(call))
+                .any(|queue| self.has_queue(queue));
+        };
+        // Calls at another extension are not the agent's: anybody could sign in there to see them.
+        let home = spec_of(state, own.as_str()).and_then(|spec| spec.extension.as_ref());
+        let at_work = state.agents.values();
+        let mut at_work = at_work.filter(|row| row.id == *own && row.signed_in);
+        let station = at_work.next().and_then(|row| row.extension.as_ref());
+        let station = station.filter(|station| home == Some(station));
+        let is_station = |extension: &Extension| station == Some(extension);
+        let calls = call.task.as_ref().is_some_and(|task| task.agent == *own);
+        calls
+            || call.agent.as_ref() == Some(own)
+            || call.from.extension.as_ref().is_some_and(is_station)
+            || call
+                .legs
+                .iter()
+                .filter(|leg| leg.is_live())
+                .any(|leg| match &leg.role {
+                    LegRole::Agent(agent) => agent == own,
+                    LegRole::Extension(extension) => is_station(extension),
+                    LegRole::Caller | LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
+                })
+    }
+
+    /// True unless somebody else asks a third party in this call: an agent decides only about callers
+    /// whom the agent has put on hold.
+    pub fn asks_in(&self, state: &State, call: &CallRow) -> bool {
+        let asks = call.asking().and_then(|leg| call.leg(leg));
+        let (Self::Agent(own), Some(asks)) = (self, asks) else {
+            return true;
+        };
+        let mut agents = state.agents.values().filter(|row| row.id == *own);
+        let station = agents.next().and_then(|row| row.extension.clone());
+        let is_there = station.is_some() && station == state.party(call, asks).extension;
+        is_there || asks.role == LegRole::Agent(own.clone())
+    }
+
+    /// True for the customer an agent talks with, and for customers in live calls of the queues.
+    fn has_customer(&self, state: &State, id: &str) -> bool {
+        let is_with = |call: &CallRow| call.customer.as_ref().is_some_and(|own| own.as_str() == id);
+        match self {
+            Self::Everything => true,
+            Self::Queues(_) | Self::Client(_) => {
+                let mut calls = state.calls.values().filter(|call| is_with(call));
+                calls.any(|call| self.has_call(state, call))
+            }
+            Self::Agent(own)
+                if customers_in_inbox(state, own)
+                    .iter()
+                    .any(|(own, _)| own.as_str() == id) =>
+            {
+                true
+            }
+            Self::Agent(own) => {
+                let mut agents = state.agents.values().filter(|row| row.id == *own);
+                agents.any(|row| match &row.activity {
+                    Activity::Talking(call) => state.calls.get(call).is_some_and(is_with),
+                    Activity::Idle => task_call(state, row).is_some_and(is_with),
+                    Activity::Offered(_) | Activity::WrapUp(_) => false,
+                })
+            }
+        }
+    }
+}
+
+/// The call that an agent makes for a campaign or a case. The agent serves no queue meanwhile.
+fn task_call<'s>(state: &'s State, agent: &AgentRow) -> Option<&'s CallRow> {
+    let call = state.call_at(agent)?;
+    let task = call.task.as_ref();
+    let is_for_case = call.case.is_some() && call.from.extension == agent.extension;
+    let is_own = task.is_some_and(|task| task.agent == agent.id) || is_for_case;
+    is_own.then_some(call)
+}
+
+/// The properties of an agent of the site.
+fn spec_of<'s>(state: &'s State, name: &str) -> Option<&'s AgentSpec> {
+    let id = AgentId::from(name);
+    let mut sites = state.sites.values();
+    sites.find_map(|row| row.site.agents.get(&id))
+}
+
+/// The last events of calls and callbacks.
+const LAST_EVENTS: [&str; 4] = [
+    "call.ended",
+    "callback.reached",
+    "callback.given_up",
+    "callback.withdrawn",
+];
+
+/// The events of one stream that its reader sees.
+#[derive(Debug)]
+pub struct Watch {
+    scope: AccessScope,
+    /// The name of the reader's token: the outcomes of its own commands are seen.
+    author: String,
+    /// True if events about customers are hidden.
+    no_customers: bool,
+    /// Calls and callbacks of which an event was seen, so that their ends are seen too.
+    calls: BTreeSet<String>,
+}
+
+impl Watch {
+    /// The events that a token with this sight and name sees.
+    pub fn new(scope: AccessScope, author: String, no_customers: bool) -> Self {
+        Self {
+            scope,
+            author,
+            no_customers,
+            calls: BTreeSet::new(),
+        }
+    }
+
+    /// True if nothing is hidden, so that the state need not be asked.
+    pub fn is_everything(&self) -> bool {
+        self.scope.is_everything() && !self.no_customers
+    }
+
+    /// Removes an author who belongs to another client. Any command can trigger due work, such as an offer, for
+    /// every client.
+    pub fn without_foreign_author(&self, state: &State, mut event: EventRow) -> EventRow {
+        let Some(client) = self.scope.client() else {
+            return event;
+        };
+        let is_foreign = |author: &Value| {
+            state.tokens.values().any(|token| {
+                token.spec.client.as_ref().is_some_and(|own| own != client)
+                    && *author == Value::from(token.label().as_str())
+            })
+        };
+        event
+            .fields
+            .retain(|(name, value)| name != "author" || !is_foreign(value));
+        event
+    }
+
+    /// From now on the reader sees these things: another site may have come in force.
+    pub fn renew(&mut self, scope: AccessScope) {
+        self.scope = scope;
+    }
+
+    /// The call of an event for which [`Watch::sees_by`] has to be asked if the call is over: its record
+    /// knows all clients to whom it belonged.
+    pub fn call_of(&self, event: &EventRow) -> Option<CallId> {
+        let is_asked = self.scope.is_clients() && event.kind.starts_with("call.");
+        is_asked.then(|| event.entity.parse().ok()).flatten()
+    }
+
+    /// True if an event of the call with this record is not hidden.
+    pub fn sees_by(&self, record: &CdrRow, event: &EventRow) -> bool {
+        !self.is_of_customers(event) && self.scope.sees_record(record)
+    }
+
+    /// The scope of the stream's reader.
+    pub fn scope(&self) -> &AccessScope {
+        &self.scope
+    }
+
+    /// An event as its reader is told it: messages between agents and supervisors may name customers.
+    pub fn told(&self, mut event: EventRow) -> EventRow {
+        let is_hidden = self.no_customers && !matches!(self.scope, AccessScope::Agent(_));
+        if is_hidden && event.kind.starts_with("agent.") {
+            event.fields.retain(|(name, _)| name != "text");
+        }
+        event
+    }
+
+    fn is_of_customers(&self, event: &EventRow) -> bool {
+        let family = event.kind.split('.').next().unwrap_or_default();
+        let is_theirs = match family {
+            "customer" | "record" | "task" | "optout" => true,
+            // A client company knows for whom it works.
+            "case" => !self.scope.is_clients(),
+            _ => event.kind == "call.customer",
+        };
+        self.no_customers && is_theirs
+    }
+
+    /// True if the event is not hidden.
+    pub fn sees(&mut self, state: &State, event: &EventRow) -> bool {
+        let family = event.kind.split('.').next().unwrap_or_default();
+        if self.is_of_customers(event) {
+            return false;
+        }
+        if self.scope.is_everything() {
+            return true;
+        }
+        let is_hidden = |row: &Arc<SiteRow>| row.site.listening == Listening::Hidden;
+        if event.kind.starts_with("call.listen")
+            && matches!(self.scope, AccessScope::Agent(_))
+            && state.sites.values().any(is_hidden)
+        {
+            return false;
+        }
+        let field = |wanted: &str| {
+            event.fields.iter().find_map(|(name, value)| match value {
+                Value::Text(text) if name == wanted => Some(text.as_str()),
+                _ => None,
+            })
+        };
+        match family {
+            "agent"
+                if self.scope.is_clients()
+                    && field("queue")
+                        .is_some_and(|queue| !self.scope.sees(state, Thing::Queue(queue))) =>
+            {
+                false
+            }
+            "agent" => self.scope.sees(state, Thing::Agent(&event.entity)),
+            "training" => {
+                !self.scope.is_clients()
+                    && field("agent")
+                        .is_some_and(|agent| self.scope.sees(state, Thing::Agent(agent)))
+            }
+            "optout" => self
+                .scope
+                .client()
+                .is_some_and(|client| field("client") == Some(client.as_str())),
+            "command" => field("author") == Some(self.author.as_str()),
+            "task" | "campaign" => match &self.scope {
+                AccessScope::Agent(_) => {
+                    let agent = field("agent").map(Thing::Agent);
+                    agent.is_some_and(|agent| self.scope.sees(state, agent))
+                }
+                AccessScope::Client(part) => field("client") == Some(part.name.as_str()),
+                AccessScope::Everything | AccessScope::Queues(_) => {
+                    let queue = field("queue").map(Thing::Queue);
+                    queue.is_some_and(|queue| self.scope.sees(state, queue))
+                }
+            },
+            "call" | "callback" => {
+                let named = match self.scope {
+                    AccessScope::Agent(_) => field("agent").map(Thing::Agent),
+                    _ => field("queue").map(Thing::Queue),
+                };
+                let named = named.map(|thing| self.scope.sees(state, thing));
+                self.sees_call(state, event, named)
+            }
+            "interaction" => self
+                .scope
+                .sees_conversation_event(state, &event.entity, field),
+            "review" => self.scope.sees_review_event(field),
+            "case" => self.scope.of_cases(state).sees_event(field),
+            _ => false,
+        }
+    }
+
+    /// An event of a call or callback. `named` says whether the agent or queue in it is seen.
+    fn sees_call(&mut self, state: &State, event: &EventRow, named: Option<bool>) -> bool {
+        let id: Option<CallId> = event.entity.parse().ok();
+        let call = id.and_then(|id| state.calls.get(&id));
+        let callback = id.and_then(|id| state.callbacks.get(&id));
+        let is_live = call.is_some_and(|call| self.scope.has_call(state, call))
+            || callback.is_some_and(|row| self.scope.has_queue(&row.queue));
+        // A callback has the id of the call in which it was asked for.
+        let family = event.kind.split('.').next().unwrap_or_default();
+        let key = format!("{family} {}", event.entity);
+        // A call that was passed on to another client company is not seen any more.
+        let is_gone = self.scope.is_clients() && call.is_some() && !is_live;
+        let is_seen = !is_gone && named.unwrap_or(is_live || self.calls.contains(&key));
+        let is_over = match event.kind.as_str() {
+            "call.missed" => named == Some(true),
+            kind => LAST_EVENTS.contains(&kind),
+        };
+        if is_seen && !is_over {
+            if self.calls.len() >= limits::CALLS_WATCHED {
+                self.calls.clear();
+            }
+            self.calls.insert(key);
+        } else {
+            self.calls.remove(&key);
+        }
+        is_seen
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::encoding;
+    use strowger_core::ids::{RecordingId, TenantId};
+    use strowger_core::time::TimeMs;
+
+    use super::*;
+
+    fn queues(names: &[&str]) -> BTreeSet<QueueName> {
+        names.iter().map(|name| QueueName::from(*name)).collect()
+    }
+
+    #[test]
+    fn a_recording_is_seen_with_all_its_queues_or_not_at_all() {
+        let scope = AccessScope::Queues(queues(&["main", "sales"]));
+        for (heard, is_seen) in [
+            (&["main"][..], true),
+            (&["main", "sales"], true),
+            (&["main", "support"], false),
+            (&[], false),
+        ] {
+            let row = RecordingRow {
+                id: RecordingId(1),
+                call: CallId(1),
+                tenant: TenantId::from("acme"),
+                from: String::new(),
+                to: String::new(),
+                queue: Some(QueueName::from("main")),
+                queues: queues(heard),
+                agents: BTreeSet::new(),
+                began_at: TimeMs(0),
+                ended_at: None,
+                is_held: false,
+                review: None,
+                key: Vec::new(),
+                copies: BTreeSet::new(),
+                samples: 0,
+                is_message: false,
+                training: None,
+                archive: None,
+                answers: None,
+                client: None,
+            };
+            assert_eq!(scope.sees_recording(&row), is_seen, "{heard:?}");
+        }
+    }
+
+    #[test]
+    fn a_call_of_two_clients_is_seen_by_neither() {
+        let part = ClientPart {
+            is_admin: false,
+            name: ClientName::from("acme"),
+            queues: queues(&["main", "sales"]),
+        };
+        let (acme, zeta) = (ClientName::from("acme"), ClientName::from("zeta"));
+        for (client, heard, is_seen) in [
+            (Some(&acme), &["main"][..], true),
+            (Some(&acme), &[], true),
+            (Some(&acme), &["main", "zeta"], false),
+            (Some(&zeta), &["main"], false),
+            (None, &["main"], false),
+        ] {
+            assert_eq!(part.has(client, queues(heard).iter()), is_seen, "{heard:?}");
+        }
+    }
+
+    #[test]
+    fn readers_are_not_told_the_text_of_messages() {
+        for (no_customers, fields) in [(true, 1), (false, 2)] {
+            let watch = Watch::new(AccessScope::Everything, String::new(), no_customers);
+            let told = watch.told(EventRow {
+                at: TimeMs(0),
+                kind: "agent.message".to_owned(),
+                entity: "a1".to_owned(),
+                fields: ["from", "text"]
+                    .map(|name| (name.to_owned(), Value::from("x")))
+                    .to_vec(),
+            });
+            assert_eq!(told.fields.len(), fields);
+        }
+    }
+
+    #[test]
+    fn events_of_a_call_that_is_over_are_seen_by_its_record() {
+        let part = ClientPart {
+            is_admin: false,
+            name: ClientName::from("acme"),
+            queues: queues(&["main"]),
+        };
+        let watch = Watch::new(AccessScope::Client(part), String::new(), true);
+        let event = |kind: &str| EventRow {
+            at: TimeMs(0),
+            kind: kind.to_owned(),
+            entity: CallId(1).to_string(),
+            fields: Vec::new(),
+        };
+        for (client, kind, is_seen) in [
+            ("acme", "call.queued", true),
+            ("acme", "call.customer", false),
+            ("zeta", "call.queued", false),
+        ] {
+            // It was in the queue of acme each time.
+            let row = serde_json::json!({
+                "id": 1, "call": 1, "tenant": "t", "from": "1", "to": "4008", "direction": "In",
+                "started_at": 0, "ended_at": 1, "talk_ms": 0, "queue": "main", "node": 1,
+                "disposition": "Answered", "cause": { "status": 200, "q850": 16 },
+                "exits": [], "transfers": [], "legs": [], "client": client,
+            });
+            let row = encoding::decode::<CdrRow>(&encoding::encode(&row)).expect("a record");
+            assert_eq!(watch.call_of(&event(kind)), Some(CallId(1)));
+            assert_eq!(
+                watch.sees_by(&row, &event(kind)),
+                is_seen,
+                "{client} {kind}"
+            );
+        }
+        assert_eq!(watch.call_of(&event("agent.state")), None);
+    }
+}

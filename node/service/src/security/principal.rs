@@ -1,0 +1,443 @@
+//! The bearer of a request: the person or program whose token it carries, with role and sight.
+//!
+//! Everything that runs within a request knows the bearer. So each command that is proposed there
+//! carries its author, and no operation can forget that.
+
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde_json::Value;
+use strowger_api as api;
+use strowger_core::ids::{AgentId, CallId, TokenId};
+use strowger_core::limits::TOKENS;
+use strowger_core::security::access::{ADMIN, Author, Role, TokenRow};
+use strowger_core::state::State;
+use strowger_core::state::command::{Command, Given};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::masking::Mask;
+use strowger_platform::secrets::is_secret;
+
+use super::access_scope::{AccessScope, Thing};
+use super::permissions::{self, Operation};
+use crate::NodeContext;
+use crate::clients::is_suspended;
+use crate::error::Refused;
+
+/// Fields of commands that name the thing concerned, in the order in which the audit trail shows
+/// them.
+const SUBJECTS: [&str; 9] = [
+    "call",
+    "callback",
+    "agent",
+    "customer",
+    "node",
+    "hours",
+    "extension",
+    "trunk",
+    "caller",
+];
+
+/// The person or program whose token a request carries.
+#[derive(Clone, Debug)]
+pub struct Bearer {
+    /// The token.
+    pub author: Author,
+    /// Its name in events and in the audit trail.
+    pub name: String,
+    /// Its role.
+    pub role: Role,
+    /// The things it sees.
+    pub scope: AccessScope,
+    /// The things that it is not to see of people outside.
+    pub mask: Mask,
+}
+
+/// The operation that a request asks for, as the audit trail notes it.
+#[derive(Clone, Debug, Default)]
+pub struct Deed {
+    /// Name of the operation.
+    pub what: String,
+    /// The thing concerned.
+    pub on: String,
+}
+
+/// A request that is being answered.
+struct Present {
+    bearer: Bearer,
+    deed: RefCell<Deed>,
+}
+
+tokio::task_local! {
+    static PRESENT: Present;
+}
+
+/// Runs `answering` as the answer to a request of `bearer`.
+pub async fn within<T>(bearer: Bearer, deed: Deed, answering: impl Future<Output = T>) -> T {
+    let deed = RefCell::new(deed);
+    PRESENT.scope(Present { bearer, deed }, answering).await
+}
+
+impl Bearer {
+    /// The bearer of the request that is being answered.
+    ///
+    /// # Errors
+    /// If the request carries no token.
+    pub fn present() -> Result<Self, Refused> {
+        let present = PRESENT.try_with(|present| present.bearer.clone());
+        present.map_err(|_| unauthorized("missing access token"))
+    }
+
+    /// The role as users see it.
+    pub fn role_name(&self) -> &'static str {
+        let role = if self.scope.is_client_admin() {
+            Role::Admin
+        } else {
+            self.role
+        };
+        role.as_str()
+    }
+
+    /// True if lists and stories of calls may name customers: not to readers, client companies, and roles from
+    /// whom the site hides names.
+    pub fn sees_names(&self) -> bool {
+        self.role != Role::Reader && !self.scope.is_clients() && !self.mask.hides_names()
+    }
+}
+
+/// The things that the bearer of the present request sees; nothing if it carries no token.
+pub fn scope() -> AccessScope {
+    let bearer = Bearer::present();
+    bearer.map_or(AccessScope::Queues(BTreeSet::new()), |bearer| bearer.scope)
+}
+
+/// Lets work of the present request go on even if nobody awaits the answer any more.
+pub fn going_on<T: Send + 'static>(
+    work: impl Future<Output = T> + Send + 'static,
+) -> tokio::task::JoinHandle<T> {
+    let present = PRESENT.try_with(|present| {
+        let deed = present.deed.borrow().clone();
+        (present.bearer.clone(), deed)
+    });
+    tokio::spawn(async move {
+        match present {
+            Ok((bearer, deed)) => within(bearer, deed, work).await,
+            // Outside a request there is no author.
+            Err(_) => work.await,
+        }
+    })
+}
+
+/// The command with its author, if it is proposed within a request.
+pub fn signed(command: &Command) -> Cow<'_, Command> {
+    let given = PRESENT.try_with(|present| {
+        let Deed { what, on } = present.deed.borrow().clone();
+        Command::Given(Given {
+            author: present.bearer.author,
+            what,
+            on,
+            command: Box::new(command.clone()),
+        })
+    });
+    given.map_or(Cow::Borrowed(command), Cow::Owned)
+}
+
+/// Names the thing that the present request is about, when its path does not.
+pub fn about(thing: &str) {
+    // Outside a request there is no audit trail to name it in.
+    let _ = PRESENT.try_with(|present| thing.clone_into(&mut present.deed.borrow_mut().on));
+}
+
+/// The refusal of a request without a valid token.
+pub fn unauthorized(what: &str) -> Refused {
+    let next = "log in (`strowger login`), or specify a token file with --token-file or STROWGER_TOKEN_FILE";
+    Refused(Fault::new(code::UNAUTHORIZED, what, next))
+}
+
+/// Requests refused since the start because their token does not permit them, by its name.
+#[derive(Default)]
+pub struct Forbidden(Mutex<BTreeMap<String, u64>>);
+
+impl Forbidden {
+    fn count(&self, name: &str) {
+        let mut counts = self.0.lock();
+        // Tokens that were revoked since may still be counted here.
+        if counts.len() > TOKENS && !counts.contains_key(name) {
+            counts.clear();
+        }
+        *counts.entry(name.to_owned()).or_default() += 1;
+    }
+
+    /// The counts by name.
+    pub fn list(&self) -> BTreeMap<String, u64> {
+        self.0.lock().clone()
+    }
+}
+
+impl NodeContext {
+    /// The bearer of a token; `None` if the token is not valid.
+    pub fn bearer(&self, presented: &str) -> Option<Bearer> {
+        let now = self.now();
+        let state = self.state.read();
+        if let Some((id, secret)) = presented.split_once('.')
+            && let Ok(id) = id.parse::<TokenId>()
+        {
+            let row = state.tokens.get(&id).filter(|row| row.is_valid(now));
+            return row
+                .filter(|row| is_secret(secret, &row.spec.hash))
+                .map(|row| of_row(&state, row));
+        }
+        let renewals = state.meta.admin_renewals;
+        drop(state);
+        let is_admin = self.vault.is_admin(presented, renewals);
+        is_admin.then(|| admin(renewals))
+    }
+
+    /// The bearer of an author's token; `None` if it is not valid any more.
+    pub fn bearer_of(&self, author: Author) -> Option<Bearer> {
+        let now = self.now();
+        let state = self.state.read();
+        match author {
+            Author::Admin { renewals } => {
+                (renewals == state.meta.admin_renewals).then(|| admin(renewals))
+            }
+            Author::Token(id) => {
+                let row = state.tokens.get(&id).filter(|row| row.is_valid(now));
+                row.map(|row| of_row(&state, row))
+            }
+        }
+    }
+
+    /// The time for which a token is still valid unless it is revoked; `None` if it is not valid.
+    /// An event stream asks this again after every entry of the log.
+    pub fn valid_for(&self, author: Author) -> Option<Duration> {
+        let now = self.now();
+        let state = self.state.read();
+        let ends_at = match author {
+            Author::Admin { renewals } if renewals == state.meta.admin_renewals => None,
+            Author::Admin { .. } => return None,
+            Author::Token(id) => {
+                state
+                    .tokens
+                    .get(&id)
+                    .filter(|row| row.is_valid(now) && !is_suspended(&state, &row.spec))?
+                    .ends_at
+            }
+        };
+        let left = ends_at.map(|end| Duration::from_millis(end.since(now)));
+        Some(left.unwrap_or(Duration::MAX))
+    }
+
+    /// Checks that the bearer may use the operation of a method and path for the things that the
+    /// path names.
+    ///
+    /// # Errors
+    /// [`code::FORBIDDEN`].
+    pub fn permit(
+        &self,
+        bearer: &Bearer,
+        (method, path): (&str, &str),
+        named: &[(String, String)],
+    ) -> Result<Deed, Refused> {
+        if path != "/v1/logout" {
+            self.count_request(bearer)?;
+            self.check_suspension(bearer)?;
+        }
+        let mut operations = permissions::of_request(method, path);
+        let first = operations.next();
+        let mut all = first.into_iter().chain(operations);
+        if bearer.role != Role::Admin && !all.any(|one| one.permits(bearer.role, &bearer.scope)) {
+            let what = first.map_or(path, |one| one.name);
+            return Err(self.forbid(bearer, &format!("may not use `{what}`")));
+        }
+        // Paths begin with the version and the kind of thing: /v1/agents/{id}.
+        let kind = path.split('/').nth(2).unwrap_or_default();
+        // Calls of others are not there for a client company: that is what each operation answers then. A
+        // refusal would tell that there is such a call.
+        let is_judged_later = bearer.scope.is_clients() && kind == "calls";
+        if !is_judged_later {
+            let things = named.iter().map(|(_, value)| (kind, value.as_str()));
+            self.permit_things(bearer, things)?;
+        }
+        let on: Vec<&str> = named.iter().map(|(_, value)| value.as_str()).collect();
+        Ok(Deed {
+            what: first.map_or_else(|| format!("{method} {path}"), |one| one.name.to_owned()),
+            on: on.join(" "),
+        })
+    }
+
+    /// Checks that the bearer of the present request may give a command, and notes for the audit
+    /// trail which one it is.
+    ///
+    /// # Errors
+    /// [`code::FORBIDDEN`].
+    pub fn permit_command(&self, action: &api::Action) -> Result<(), Refused> {
+        let bearer = Bearer::present()?;
+        let fields = serde_json::to_value(action).unwrap_or_default();
+        let text = |name: &str| fields.get(name).and_then(Value::as_str);
+        let kind = text("type").unwrap_or_default();
+        // Auto-answer opens a microphone, so it has its own grants.
+        let answers = kind == "call_leg" && text("action") == Some("answer");
+        let operation = permissions::of_command(if answers { "answer" } else { kind });
+        let permits = |one: &Operation| one.permits(bearer.role, &bearer.scope);
+        let name = operation.map_or(kind, |one| one.name);
+        if bearer.role != Role::Admin && !operation.is_some_and(permits) {
+            return Err(self.forbid(&bearer, &format!("may not use `{name}`")));
+        }
+        // Signing in at an extension changes nothing about it. But the answer may name the agent who works
+        // there, and a client company does not know those of others.
+        let is_free = text("agent").is_some() && !bearer.scope.is_clients();
+        let dials_from_hot_desk = kind == "call_dial"
+            && text("extension").is_some_and(|extension| self.is_own_hot_desk(&bearer, extension));
+        let is_place = |name: &str| name == "extension" && (is_free || dials_from_hot_desk);
+        if let (AccessScope::Agent(agent), Some(extension)) = (&bearer.scope, text("extension"))
+            && text("agent").is_some()
+            && !self.works_at(agent, extension)
+        {
+            let why = format!(
+                "may not sign in at {extension}: dial *11 and your agent number on that phone, then enter your PIN"
+            );
+            return Err(self.forbid(&bearer, &why));
+        }
+        let subjects = SUBJECTS.iter().filter(|name| !is_place(name));
+        let subjects = subjects.filter_map(|name| Some((*name, text(name)?)));
+        let consult = text("consult").map(|call| ("call", call));
+        let subjects: Vec<(&str, &str)> = subjects.chain(consult).collect();
+        let judged = subjects.iter().filter_map(|(field, value)| {
+            let field = judged_as(kind, &bearer.scope, field)?;
+            Some((field, *value))
+        });
+        self.permit_things(&bearer, judged)?;
+        let on: Vec<&str> = subjects.iter().map(|(_, value)| *value).collect();
+        let deed = Deed {
+            what: name.to_owned(),
+            on: on.join(" "),
+        };
+        // The bearer was found above, so there is a present request.
+        let _ = PRESENT.try_with(|present| present.deed.replace(deed));
+        Ok(())
+    }
+
+    /// True if the bearer is an agent who has signed in at this extension with a PIN.
+    pub fn is_own_hot_desk(&self, bearer: &Bearer, extension: &str) -> bool {
+        let AccessScope::Agent(agent) = &bearer.scope else {
+            return false;
+        };
+        let state = self.state.read();
+        state
+            .agents
+            .values()
+            .any(|row| row.id == *agent && row.hot_desks_at(extension))
+    }
+
+    /// True for the extension at which an agent works now, or unless signed in elsewhere.
+    fn works_at(&self, agent: &AgentId, extension: &str) -> bool {
+        let state = self.state.read();
+        let mut rows = state.agents.values().filter(|row| row.id == *agent);
+        let now = rows.find_map(|row| row.extension.clone());
+        let mut sites = state.sites.values().map(|row| &row.site);
+        let usual = sites.find_map(|site| site.agents.get(agent)?.extension.clone());
+        [now, usual]
+            .into_iter()
+            .flatten()
+            .any(|own| own.as_str() == extension)
+    }
+
+    /// Refuses things that the bearer does not see.
+    pub fn permit_things<'a>(
+        &self,
+        bearer: &Bearer,
+        mut things: impl Iterator<Item = (&'a str, &'a str)>,
+    ) -> Result<(), Refused> {
+        if bearer.scope.is_everything() {
+            return Ok(());
+        }
+        let hidden = {
+            let state = self.state.read();
+            things.find(|(kind, name)| {
+                let thing = Thing::named(kind, name);
+                thing.is_some_and(|thing| !bearer.scope.sees(&state, thing))
+                    || !may_change(&state, &bearer.scope, kind, name)
+            })
+        };
+        match hidden {
+            None => Ok(()),
+            Some((_, name)) => Err(self.forbid(bearer, &format!("has no access to {name}"))),
+        }
+    }
+
+    /// The refusal of something that the bearer may not do, which is counted.
+    pub fn forbid(&self, bearer: &Bearer, why: &str) -> Refused {
+        self.forbidden.count(&bearer.name);
+        let what = format!(
+            "token {} with role {} {why}",
+            bearer.name,
+            bearer.role_name()
+        );
+        let next =
+            "use a token with the required role and scope; see docs/reference/permissions.md";
+        Refused(Fault::new(code::FORBIDDEN, what, next))
+    }
+}
+
+/// The field as which the thing in a field of a command is judged; `None` if that is done later.
+fn judged_as<'f>(command: &str, scope: &AccessScope, field: &'f str) -> Option<&'f str> {
+    match (command, field) {
+        // The call may be over. Then its record says whose it was.
+        (
+            "note" | "outcome" | "offer" | "script" | "end_talk" | "key_field" | "confirm" | "lead"
+            | "task_again" | "opt_out",
+            "call",
+        ) => None,
+        // An agent may pick up or decline a caller who still waits, and say who it is.
+        ("answer" | "decline" | "call_hangup" | "call_leg" | "call_customer", "call")
+            if matches!(scope, AccessScope::Agent(_)) =>
+        {
+            Some("calls")
+        }
+        // An agent chooses among the customers with the caller's number.
+        ("call_customer", "customer") if matches!(scope, AccessScope::Agent(_)) => None,
+        _ => Some(field),
+    }
+}
+
+/// False for a call or callback that this node does not know, or not yet: nobody judges again at the
+/// commit. False as well for an agent who would change a caller who still waits. Things that are only
+/// read have other kinds, such as `calls`.
+fn may_change(state: &State, scope: &AccessScope, kind: &str, name: &str) -> bool {
+    let Ok(id) = name.parse::<CallId>() else {
+        return true;
+    };
+    match kind {
+        "call" => state.calls.get(&id).is_some_and(|call| {
+            let is_agent = matches!(scope, AccessScope::Agent(_));
+            !is_agent || !call.is_waiting()
+        }),
+        "callback" | "callbacks" => state.callbacks.contains_key(&id),
+        _ => true,
+    }
+}
+
+fn admin(renewals: u64) -> Bearer {
+    Bearer {
+        author: Author::Admin { renewals },
+        name: ADMIN.to_owned(),
+        role: Role::Admin,
+        scope: AccessScope::Everything,
+        mask: Mask::default(),
+    }
+}
+
+fn of_row(state: &State, row: &TokenRow) -> Bearer {
+    Bearer {
+        author: Author::Token(row.id),
+        name: row.label(),
+        role: row.spec.role,
+        scope: AccessScope::of(state, &row.spec),
+        // A client company's reader also gets its cases and recordings.
+        mask: Mask::of_role(state, row.spec.role)
+            .hiding_content(row.spec.role == Role::Reader && row.spec.client.is_none()),
+    }
+}

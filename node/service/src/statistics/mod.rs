@@ -1,0 +1,3 @@
+//! Statistics and reports.
+
+pub mod queue_log;

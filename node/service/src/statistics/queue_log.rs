@@ -1,0 +1,416 @@
+//! Asterisk's `queue_log` format, derived from CDRs and agent events. Call lines come from the facts that the
+//! statistics counted, so both agree.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::ops::Range;
+use std::sync::Arc;
+
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::{Desired, ExitCause, LegRole, LegRow};
+use strowger_core::ids::{AgentId, LegId, QueueName};
+use strowger_core::operations::event::{EventRow, Value};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::Site;
+use strowger_core::state::decode_row;
+use strowger_core::statistics::counted::Counted;
+use strowger_core::statistics::tally::Fact;
+use strowger_core::time::TimeMs;
+use strowger_platform::masking::Mask;
+
+use crate::call::cdr_search::{ended_before, ended_since, scan_from};
+use crate::error::Refused;
+use crate::limits::PAGE_MAX;
+use crate::security::principal::Bearer;
+
+/// Queue calls per export, which is sorted in memory at about 1 KB each.
+const CALLS_MAX: usize = 100_000;
+
+/// The `Uniqueid` of a leg, here and in AMI.
+pub fn unique_id(started_at: TimeMs, leg: LegId) -> String {
+    format!("{}.{}", started_at.0 / 1_000, leg.0)
+}
+
+/// What to export.
+pub struct Export {
+    /// A call belongs to the period in which it ended, so consecutive exports have it once.
+    pub period: Range<TimeMs>,
+    /// The reader.
+    pub bearer: Bearer,
+    /// The current site.
+    pub site: Arc<Site>,
+    /// The agents in the reader's scope.
+    pub agents: BTreeSet<AgentId>,
+}
+
+/// A line without its leading timestamp.
+type Line = (TimeMs, String);
+
+/// Stand for the queue positions at entry and exit until all calls are read. [`field`] removes them from values.
+const ENTRY_POSITION: &str = "\x01";
+const EXIT_POSITION: &str = "\x02";
+
+/// One stay of a caller in a queue.
+struct Stay {
+    queue: QueueName,
+    wait: Range<TimeMs>,
+    lines: Vec<Line>,
+}
+
+impl Export {
+    /// The log, ordered by time.
+    ///
+    /// # Errors
+    /// The period has too many calls.
+    pub fn write(&self, rows: &dyn RowsRead) -> Result<String, Refused> {
+        let mut lines = self.agent_lines(rows);
+        lines.extend(with_positions(self.stays(rows)?));
+        lines.sort_by_key(|(at, _)| *at);
+        Ok(lines.into_iter().fold(String::new(), |log, (at, line)| {
+            log + &format!("{}|{line}\n", at.0 / 1_000)
+        }))
+    }
+
+    fn stays(&self, rows: &dyn RowsRead) -> Result<Vec<Stay>, Refused> {
+        let mut next = ended_since(rows, self.period.start, 0..u64::MAX);
+        let end = ended_before(rows, self.period.end, next..u64::MAX);
+        let mut stays = Vec::new();
+        while stays.len() <= CALLS_MAX {
+            let page = scan_from(rows, next, PAGE_MAX);
+            let page: Vec<CdrRow> = page
+                .iter()
+                .filter_map(|(_, row)| decode_row::<CdrRow>(row))
+                .filter(|cdr| cdr.id.0 < end)
+                .collect();
+            let Some(last) = page.last() else {
+                return Ok(stays);
+            };
+            next = last.id.0 + 1;
+            for cdr in page.iter().filter(|cdr| {
+                self.period.contains(&cdr.ended_at) && self.bearer.scope.sees_record(cdr)
+            }) {
+                let visits = cdr.counted.chunk_by(|_, next| next.fact != Fact::Entered);
+                stays.extend(visits.filter_map(|facts| self.stay(cdr, facts)));
+            }
+        }
+        Err(Refused::bad_request(
+            format!("the period has more than {CALLS_MAX} queue calls"),
+            "export shorter periods",
+        ))
+    }
+
+    /// The stay that the first of these facts begins.
+    fn stay(&self, cdr: &CdrRow, facts: &[Counted]) -> Option<Stay> {
+        let entered = facts.first().filter(|first| first.fact == Fact::Entered)?;
+        let queue = entered
+            .queue
+            .as_ref()
+            .filter(|queue| self.bearer.scope.has_queue(queue))?;
+        let (id, number) = caller(cdr);
+        let number = field(&self.bearer.mask.text(number));
+        let mut lines = vec![self.line(
+            entered.at,
+            &id,
+            queue,
+            None,
+            format_args!("ENTERQUEUE||{number}|{ENTRY_POSITION}"),
+        )];
+        for counted in facts {
+            let (at, agent) = (counted.at, counted.agent.as_ref());
+            let exit = format!(
+                "{EXIT_POSITION}|{ENTRY_POSITION}|{}",
+                at.since(entered.at) / 1_000
+            );
+            let event = match counted.fact {
+                Fact::Answered { wait_ms, .. } => {
+                    let talk = talk_events(
+                        cdr,
+                        agent,
+                        entered.at..entered.at.plus(wait_ms).min(at),
+                        &self.bearer.mask,
+                    );
+                    lines.extend(talk.map(|(at, event)| self.line(at, &id, queue, agent, event)));
+                    None
+                }
+                Fact::Abandoned { .. } | Fact::NodeLost => Some(format!("ABANDON|{exit}")),
+                Fact::CallbackTaken => Some(format!("EXITWITHKEY||{exit}")),
+                Fact::Overflowed => Some(format!("{}|{exit}", overflow(cdr, queue, at))),
+                Fact::Missed => {
+                    let rang_ms = offer(cdr, agent, at).map_or(0, |leg| at.since(leg.started_at));
+                    lines.push(self.line(
+                        at,
+                        &id,
+                        queue,
+                        agent,
+                        format_args!("RINGNOANSWER|{rang_ms}"),
+                    ));
+                    continue;
+                }
+                _ => continue,
+            };
+            lines.extend(event.map(|event| self.line(at, &id, queue, None, event)));
+            return Some(Stay {
+                queue: queue.clone(),
+                wait: entered.at..at,
+                lines,
+            });
+        }
+        Some(Stay {
+            queue: queue.clone(),
+            wait: entered.at..cdr.ended_at,
+            lines,
+        })
+    }
+
+    /// Sign-ins, loans and pauses. Events name only the new state, so those before the period are read as well.
+    fn agent_lines(&self, rows: &dyn RowsRead) -> Vec<Line> {
+        let (mut lines, mut members) = (Vec::new(), BTreeMap::<AgentId, Member>::new());
+        let mut after: Option<Vec<u8>> = None;
+        loop {
+            let page = rows.scan(Table::Event, &[], after.as_deref(), PAGE_MAX);
+            let Some((last, _)) = page.last() else {
+                return lines;
+            };
+            after = Some(last.clone());
+            for event in page
+                .iter()
+                .filter_map(|(_, row)| decode_row::<EventRow>(row))
+            {
+                if event.at >= self.period.end {
+                    return lines;
+                }
+                let agent = AgentId::from(event.entity.as_str());
+                let spec =
+                    self.site.agents.get(&agent).filter(|_| {
+                        event.kind.starts_with("agent.") && self.agents.contains(&agent)
+                    });
+                let Some(spec) = spec else { continue };
+                for (queue, id, text) in members
+                    .entry(agent.clone())
+                    .or_default()
+                    .apply(&event, &spec.queues)
+                {
+                    if event.at >= self.period.start && self.bearer.scope.has_queue(&queue) {
+                        lines.push(self.line(event.at, id, &queue, Some(&agent), text));
+                    }
+                }
+            }
+        }
+    }
+
+    fn line(
+        &self,
+        at: TimeMs,
+        id: &str,
+        queue: &QueueName,
+        agent: Option<&AgentId>,
+        event: impl Display,
+    ) -> Line {
+        let member = agent.map_or_else(
+            || "NONE".to_owned(),
+            |agent| {
+                let extension = self
+                    .site
+                    .agents
+                    .get(agent)
+                    .and_then(|spec| spec.extension.as_ref());
+                format!(
+                    "PJSIP/{}",
+                    field(extension.map_or(agent.as_str(), |extension| extension.as_str()))
+                )
+            },
+        );
+        (
+            at,
+            format!("{id}|{}|{member}|{event}", field(queue.as_str())),
+        )
+    }
+}
+
+/// An agent's state, as the events so far have left it.
+#[derive(Default)]
+struct Member {
+    is_signed_in: bool,
+    pause: Option<String>,
+    loans: BTreeSet<QueueName>,
+}
+
+impl Member {
+    /// Returns the queue, the call id column and the event of each line.
+    fn apply(
+        &mut self,
+        event: &EventRow,
+        permanent: &BTreeSet<QueueName>,
+    ) -> Vec<(QueueName, &'static str, String)> {
+        let text = |key: &str| {
+            let found = event.fields.iter().find_map(|(name, value)| match value {
+                Value::Text(text) if name == key => Some(text.as_str()),
+                _ => None,
+            });
+            found.unwrap_or_default()
+        };
+        let (before, old_pause) = (self.queues(permanent), self.pause.clone());
+        match event.kind.as_str() {
+            "agent.state" => {
+                self.is_signed_in = text("state") != "signed_out";
+                self.pause = (text("state") == "paused").then(|| field(text("reason")));
+            }
+            "agent.lent" => self.loans.extend([QueueName::from(text("queue"))]),
+            "agent.loan_ended" => self.loans.retain(|queue| queue.as_str() != text("queue")),
+            _ => {}
+        }
+        let after = self.queues(permanent);
+        let mut lines = Vec::new();
+        for queue in before.union(&after) {
+            let (was, is) = (before.contains(queue), after.contains(queue));
+            let (old, new) = (
+                old_pause.as_ref().filter(|_| was),
+                self.pause.as_ref().filter(|_| is),
+            );
+            if old.is_some() && old != new {
+                lines.push((queue.clone(), "NONE", "UNPAUSE|".to_owned()));
+            }
+            if was != is {
+                lines.push((
+                    queue.clone(),
+                    "MANAGER",
+                    if is { "ADDMEMBER|" } else { "REMOVEMEMBER|" }.to_owned(),
+                ));
+            }
+            if let Some(reason) = new.filter(|_| old != new) {
+                lines.push((queue.clone(), "NONE", format!("PAUSE|{reason}")));
+            }
+        }
+        lines
+    }
+
+    fn queues(&self, permanent: &BTreeSet<QueueName>) -> BTreeSet<QueueName> {
+        permanent
+            .union(&self.loans)
+            .filter(|_| self.is_signed_in)
+            .cloned()
+            .collect()
+    }
+}
+
+/// The caller's `Uniqueid` and number.
+fn caller(cdr: &CdrRow) -> (String, &str) {
+    // The demo's history has no legs.
+    let caller = cdr.legs.first();
+    let id = caller.map_or_else(
+        || unique_id(cdr.started_at, LegId(cdr.call.0)),
+        |leg| unique_id(leg.started_at, leg.id),
+    );
+    let number = match caller.map_or(&LegRole::Caller, |leg| &leg.role) {
+        LegRole::Trunk(_, number) => number.as_str(),
+        LegRole::Extension(extension) => extension.as_str(),
+        LegRole::Caller | LegRole::Agent(_) | LegRole::Supervisor(_) => cdr.from.as_str(),
+    };
+    (id, number)
+}
+
+/// The event for an overflow. The key of EXITWITHKEY is not stored.
+fn overflow(cdr: &CdrRow, queue: &QueueName, at: TimeMs) -> &'static str {
+    let exit = cdr
+        .exits
+        .iter()
+        .find(|exit| exit.at == at && exit.queue == *queue);
+    match exit.map(|exit| exit.cause) {
+        Some(ExitCause::Key) => "EXITWITHKEY|",
+        Some(ExitCause::Unstaffed) => "EXITEMPTY",
+        Some(ExitCause::MaxWait | ExitCause::Full) | None => "EXITWITHTIMEOUT",
+    }
+}
+
+/// The leg of an agent's last offer up to a time; of several phones, the one that answered.
+fn offer<'c>(cdr: &'c CdrRow, agent: Option<&AgentId>, until: TimeMs) -> Option<&'c LegRow> {
+    let own = cdr.legs.iter().filter(|leg| {
+        matches!(&leg.role, LegRole::Agent(id) if Some(id) == agent) && leg.started_at <= until
+    });
+    own.max_by_key(|leg| (leg.started_at, leg.answered_at.is_some()))
+}
+
+/// CONNECT, and the event that ends the conversation.
+fn talk_events(
+    cdr: &CdrRow,
+    agent: Option<&AgentId>,
+    wait: Range<TimeMs>,
+    mask: &Mask,
+) -> [(TimeMs, String); 2] {
+    let (answered_at, wait_s) = (wait.end, wait.end.since(wait.start) / 1_000);
+    let leg = offer(cdr, agent, answered_at);
+    let id = leg
+        .map(|leg| unique_id(leg.started_at, leg.id))
+        .unwrap_or_default();
+    let ring_s = leg.map_or(0, |leg| answered_at.since(leg.started_at) / 1_000);
+    let transfer = cdr.transfers.iter().find_map(|transfer| {
+        let talk = transfer
+            .talk
+            .as_ref()
+            .filter(|talk| talk.queued_at == Some(wait.start))?;
+        Some((transfer, answered_at.plus(talk.talk_ms)))
+    });
+    let left_at = leg.and_then(|leg| leg.ended_at).unwrap_or(cdr.ended_at);
+    let hung_up = cdr
+        .legs
+        .first()
+        .filter(|caller| !matches!(caller.want, Desired::End(_)));
+    let hung_up_at = hung_up
+        .and_then(|caller| caller.ended_at)
+        .filter(|at| *at <= left_at);
+    let (at, event) = match (transfer, hung_up_at) {
+        (Some((transfer, at)), _) if transfer.asks_first || transfer.consult.is_some() => {
+            (at, format!("ATTENDEDTRANSFER|BRIDGE|{}", cdr.call))
+        }
+        (Some((transfer, at)), _) => (
+            at,
+            format!(
+                "BLINDTRANSFER|{}|from-internal",
+                field(&mask.text(&transfer.to))
+            ),
+        ),
+        (None, Some(at)) => (at, "COMPLETECALLER".to_owned()),
+        (None, None) => (left_at, "COMPLETEAGENT".to_owned()),
+    };
+    [
+        (answered_at, format!("CONNECT|{wait_s}|{id}|{ring_s}")),
+        (
+            at.max(answered_at),
+            format!(
+                "{event}|{wait_s}|{}|{ENTRY_POSITION}",
+                at.since(answered_at) / 1_000
+            ),
+        ),
+    ]
+}
+
+/// Fills in the positions. CDRs have none, so they follow from the order of arrival.
+fn with_positions(mut stays: Vec<Stay>) -> Vec<Line> {
+    stays.sort_by_key(|stay| stay.wait.start);
+    let (mut lines, mut waiting) = (Vec::new(), BTreeMap::<QueueName, Vec<TimeMs>>::new());
+    for stay in stays {
+        let ahead = waiting.entry(stay.queue).or_default();
+        ahead.retain(|left_at| *left_at > stay.wait.start);
+        let entry = (ahead.len() + 1).to_string();
+        let exit = (ahead
+            .iter()
+            .filter(|left_at| **left_at > stay.wait.end)
+            .count()
+            + 1)
+        .to_string();
+        ahead.push(stay.wait.end);
+        lines.extend(stay.lines.into_iter().map(|(at, line)| {
+            (
+                at,
+                line.replace(ENTRY_POSITION, &entry)
+                    .replace(EXIT_POSITION, &exit),
+            )
+        }));
+    }
+    lines
+}
+
+/// A value without separators: the format has no escapes.
+fn field(text: &str) -> String {
+    text.replace(|letter: char| letter == '|' || letter.is_control(), " ")
+}

@@ -1,0 +1,153 @@
+//! The work of agents now, as people read it: with whom they talk, whether a phone only rings, and whom they have called
+//! in vain. Names of customers are not in the state; the interface adds them.
+
+use strowger_api as api;
+use strowger_core::acd::agent::{Activity, AgentRow, AgentState};
+use strowger_core::call::rules::ends::CallEnd;
+use strowger_core::call::{CallRow, Cause, LegRole, LegRow};
+use strowger_core::ids::Extension;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+
+use crate::limits;
+use crate::view::desktop::is_out;
+
+/// The state of an agent to show. While a phone rings for a call that came from no queue, its agent counts as busy in the
+/// figures, but does not talk yet.
+pub fn shown(state: &State, agent: &AgentRow) -> AgentState {
+    let shown = state.agent_state(agent);
+    let is_own = shown == AgentState::Talking && agent.activity == Activity::Idle;
+    let call = state.call_at(agent).filter(|_| is_own);
+    let own = call.and_then(|call| state.own_leg(call, agent));
+    let rings = own.is_some_and(|own| own.answered_at.is_none() && own.target.is_some());
+    if rings { AgentState::Offered } else { shown }
+}
+
+/// True for an agent who talks with a caller of a queue. That caller counts as answered, and the length of the talk is
+/// counted when it is over.
+pub fn talks(state: &State, agent: &AgentRow) -> bool {
+    let Activity::Talking(call) = &agent.activity else {
+        return false;
+    };
+    let call = state.calls.get(call);
+    call.is_some_and(|call| call.answered_at.is_some() && !call.has_place())
+}
+
+/// The name that the site gives to an extension, in the tenant of a call.
+pub fn extension_name(state: &State, call: &CallRow, number: &str) -> Option<String> {
+    let site = state.site(&call.tenant)?;
+    site.extensions.get(&Extension::from(number))?.name.clone()
+}
+
+/// The name of a caller's extension, or else the name that came with the call.
+pub fn caller_name(state: &State, call: &CallRow) -> Option<String> {
+    let own = call.from.extension.as_ref();
+    let own = own.and_then(|own| extension_name(state, call, own.as_str()));
+    let told = Some(&call.from.display).filter(|name| !name.is_empty());
+    own.or_else(|| told.cloned())
+}
+
+/// True for a live call in which a phone of the house calls somebody outside.
+pub fn calls_outside(call: &CallRow) -> bool {
+    let mut roles = call.legs.iter().map(|leg| &leg.role);
+    let is_dialled = call.is_prompting() || roles.any(|role| matches!(role, LegRole::Trunk(..)));
+    call.from.extension.is_some() && call.callback.is_none() && is_dialled
+}
+
+/// The leg at the other end of `own` if somebody was passed on: then the caller or the dialled party may have left.
+pub fn peer_after_transfer<'c>(call: &'c CallRow, own: &LegRow) -> Option<&'c LegRow> {
+    call.last_passing()?;
+    let first = call.caller().filter(|first| first.id != own.id);
+    call.peers(own.id).next().or(first)
+}
+
+/// The party at the other end of an agent's call.
+pub fn party_of(state: &State, call: &CallRow, agent: &AgentRow) -> Option<api::AgentParty> {
+    let own = state.own_leg(call, agent)?;
+    if let Some(other) = peer_after_transfer(call, own) {
+        return Some(api::AgentParty {
+            talks: own.answered_at.is_some(),
+            ..party_at(call, state.end_at(call, other))
+        });
+    }
+    let has_dialled = is_out(call, own) && call.callback.is_none();
+    let (number, name) = if has_dialled {
+        (&call.to, extension_name(state, call, &call.to))
+    } else {
+        (&call.from.number, caller_name(state, call))
+    };
+    Some(api::AgentParty {
+        number: number.clone(),
+        name,
+        tier: None,
+        customer: call.customer.as_ref().map(ToString::to_string),
+        talks: call.answered_at.is_some() && own.answered_at.is_some(),
+    })
+}
+
+/// The party at one end of a call.
+pub fn party_at(call: &CallRow, end: CallEnd) -> api::AgentParty {
+    let customer = call.customer.as_ref().filter(|_| end.is_customer);
+    api::AgentParty {
+        number: end.number,
+        name: Some(end.name).filter(|name| !name.is_empty()),
+        tier: None,
+        customer: customer.map(ToString::to_string),
+        talks: end.talks,
+    }
+}
+
+/// The party that an agent has called in vain just now.
+pub fn unanswered(agent: &AgentRow, now: TimeMs) -> Option<api::DeskUnanswered> {
+    let vain = agent.workplace.unanswered.as_ref()?;
+    let is_news = now.since(vain.at) <= limits::UNANSWERED_SHOWN_MS;
+    is_news.then(|| api::DeskUnanswered {
+        call: vain.call.to_string(),
+        at: vain.at.rfc3339(),
+        why: reason(vain.cause).to_owned(),
+    })
+}
+
+/// Why nobody has answered, by the cause of Q.850. Only the SIP status tells a call that the called party has declined
+/// from one that a rule forbids.
+fn reason(cause: Cause) -> &'static str {
+    match cause.q850 {
+        _ if cause.status == 603 => "declined",
+        17 => "busy",
+        18 | 19 | 102 => "no_answer",
+        20 => "no_phone",
+        1 | 3 | 22 | 28 => "unknown_number",
+        21 | 29 | 47 | 57 => "refused",
+        _ => "failed",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::desktop::session::Unanswered;
+    use strowger_core::ids::{AgentId, CallId, TenantId};
+
+    use super::*;
+
+    #[test]
+    fn screen_says_for_some_seconds_why_nobody_has_answered() {
+        let mut agent = AgentRow::new(TenantId::from("t"), AgentId::from("amy"), TimeMs(0));
+        for (cause, why) in [
+            (Cause::BUSY, "busy"),
+            (Cause::NO_ANSWER, "no_answer"),
+            (Cause::from_status(408), "no_answer"),
+            (Cause::NOT_REGISTERED, "no_phone"),
+            (Cause::UNKNOWN_NUMBER, "unknown_number"),
+            (Cause::from_status(484), "unknown_number"),
+            (Cause::FORBIDDEN, "refused"),
+            (Cause::from_status(603), "declined"),
+            (Cause::CONGESTION, "failed"),
+        ] {
+            let (call, at) = (CallId(1), TimeMs(1_000));
+            agent.workplace.unanswered = Some(Unanswered { call, cause, at });
+            let told = |now: u64| unanswered(&agent, TimeMs(now)).map(|one| one.why);
+            assert_eq!(told(2_000).as_deref(), Some(why), "{cause:?}");
+            assert_eq!(told(20_000), None);
+        }
+    }
+}

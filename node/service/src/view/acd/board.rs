@@ -1,0 +1,621 @@
+//! The supervisors' board: queues in danger, the next callers and why they wait, agents and calls that need
+//! a look, and callers who gave up.
+//!
+//! Pure functions, like the rest of [`crate::view`]. Names of customers are not in the state; the interface
+//! adds them.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+
+use strowger_api as api;
+use strowger_core::acd::abandoned::UnreachedRow;
+use strowger_core::acd::agent::{Activity, AgentRow, AgentState};
+use strowger_core::acd::rules::queue_order::Delay;
+use strowger_core::call::quality::LiveQuality;
+use strowger_core::call::{CallRow, LegRow};
+use strowger_core::ids::{CustomerId, LegId};
+use strowger_core::limits as core_limits;
+use strowger_core::state::State;
+use strowger_core::statistics::tally::{Formula, Subject};
+use strowger_core::time::TimeMs;
+use strowger_dialplan::party::party;
+use strowger_planning::erlang::Load;
+use strowger_statistics::rolling::{self, Queue, Rolling, Span, Talks};
+
+use super::{agent_activity, agent_name};
+use crate::limits;
+use crate::security::access_scope::{AccessScope, Thing};
+use crate::view::count;
+
+/// The reader of a board, and what the state does not know.
+pub struct Watching<'a> {
+    /// The things that the reader sees.
+    pub scope: &'a AccessScope,
+    /// The counts of the past.
+    pub recent: &'a Rolling,
+    /// How the legs of live calls sound.
+    pub sounds: &'a HashMap<LegId, LiveQuality>,
+    /// Time of the response.
+    pub now: TimeMs,
+}
+
+/// The agents of a queue.
+#[derive(Clone, Copy, Debug, Default)]
+struct Staff {
+    busy: u64,
+    paused: u64,
+    signed_in: u64,
+}
+
+/// The result of one look at all agents.
+#[derive(Default)]
+struct Agents {
+    /// Those whom the reader sees.
+    seen: BTreeMap<String, u64>,
+    /// Those who serve the reader's queues. A client company does not see the ones who serve others too.
+    serving: BTreeMap<String, u64>,
+    staff: BTreeMap<Queue, Staff>,
+    /// The talks with callers of queues that go on.
+    talks: Talks,
+    /// Those who need a look, each with its rank: the lowest comes first.
+    notices: Vec<(u8, api::BoardAgent)>,
+}
+
+/// The board without the callers of a queue, which [`show_queue`] adds.
+pub fn board(state: &State, by: &Watching<'_>, alarms: Vec<api::Alarm>) -> api::Board {
+    let seen = rolling::queues(state);
+    let seen = seen.filter(|(_, name)| by.scope.sees(state, Thing::Queue(name.as_str())));
+    let seen: Vec<Queue> = seen.collect();
+    let mut agents = agents(state, by);
+    let queues = seen.iter().map(|key| {
+        let queue = queue(state, by, key, &agents);
+        let waits_ms = oldest(state, key).map_or(0, |entered| by.now.since(entered));
+        (danger(&queue, waits_ms), queue)
+    });
+    let mut queues: Vec<(Danger, api::BoardQueue)> = queues.collect();
+    queues.sort_by(|(one, _), (other, _)| one.cmp(other));
+    let queues: Vec<api::BoardQueue> = queues.into_iter().map(|(_, queue)| queue).collect();
+    agents.notices.sort_by(|(one, a), (other, b)| {
+        let order = one.cmp(other);
+        order.then_with(|| a.since_at.cmp(&b.since_at))
+    });
+    let notices = std::mem::take(&mut agents.notices).into_iter();
+    let notices = notices.take(limits::BOARD_ROWS);
+    let calls: Vec<&CallRow> = calls(state, by.scope).collect();
+    let stuck = calls.iter().filter_map(|call| stuck(state, by, call));
+    let unreached = state.unreached.values();
+    let unreached = unreached.filter(|row| is_seen(by, row));
+    let zone = state.sites.values().next();
+    api::Board {
+        at: by.now.rfc3339(),
+        timezone: zone
+            .map(|row| row.site.timezone.clone())
+            .unwrap_or_default(),
+        calls: count(calls.len()),
+        total: total(state, by, &seen, &queues, &agents),
+        agents: agents.seen,
+        queue: None,
+        channels: Vec::new(),
+        callers: Vec::new(),
+        trend: api::BoardTrend::default(),
+        notices: notices.map(|(_, one)| one).collect(),
+        stuck: stuck.take(limits::BOARD_ROWS).collect(),
+        unreached: count(unreached.count()),
+        alarms,
+        pause_reasons: super::pause_reasons(state, by.scope),
+        queues,
+    }
+}
+
+/// Shows the callers of the queue `wanted` on a board, or else of the one in most danger.
+pub fn show_queue(state: &State, by: &Watching<'_>, board: &mut api::Board, wanted: Option<&str>) {
+    let names = || board.queues.iter().map(|one| one.name.as_str());
+    let shown = wanted.filter(|wanted| names().any(|name| name == *wanted));
+    let shown = shown.or_else(|| names().next()).map(str::to_owned);
+    let key = rolling::queues(state).find(|(_, name)| Some(name.as_str()) == shown.as_deref());
+    let next = key
+        .as_ref()
+        .map_or_else(Vec::new, |key| state.next_served(key));
+    let callers = next.into_iter().take(limits::BOARD_ROWS);
+    board.callers = callers.filter_map(|call| caller(state, by, call)).collect();
+    board.trend = key.map(|key| by.recent.trend(&key)).unwrap_or_default();
+    board.queue = shown;
+    // Ages on the screen count from there.
+    board.at = by.now.rfc3339();
+}
+
+fn calls<'s>(state: &'s State, scope: &'s AccessScope) -> impl Iterator<Item = &'s CallRow> {
+    let calls = state.calls.values().filter(|call| !call.is_training());
+    calls.filter(move |call| {
+        scope.is_everything() || scope.sees(state, Thing::Call(&call.id.to_string()))
+    })
+}
+
+fn agents(state: &State, by: &Watching<'_>) -> Agents {
+    let states = AgentState::ALL.iter();
+    let none: BTreeMap<String, u64> = states.map(|one| (one.as_str().to_owned(), 0)).collect();
+    let mut found = Agents {
+        seen: none.clone(),
+        serving: none,
+        ..Agents::default()
+    };
+    for agent in state.agents.values() {
+        let site = state.site(&agent.tenant);
+        let spec = site.and_then(|site| site.agents.get(&agent.id));
+        let mut queues = agent.queues(spec);
+        let serves = by.scope.is_everything()
+            || queues.any(|queue| by.scope.sees(state, Thing::Queue(queue.as_str())));
+        if !serves {
+            continue;
+        }
+        let shown = agent_activity::shown(state, agent);
+        let word = shown.as_str();
+        *found.serving.entry(word.to_owned()).or_default() += 1;
+        let is_seen = by.scope.sees(state, Thing::Agent(agent.id.as_str()));
+        if is_seen {
+            *found.seen.entry(word.to_owned()).or_default() += 1;
+        }
+        if shown == AgentState::SignedOut {
+            continue;
+        }
+        if let Some((queue, since)) = talk(state, agent) {
+            found.talks.entry(queue).or_default().push(since);
+        }
+        let notice = notice(state, by.now, agent, shown);
+        found.notices.extend(notice.filter(|_| is_seen));
+        for queue in agent.queues(spec) {
+            let key = (agent.tenant.clone(), queue.clone());
+            let staff = found.staff.entry(key).or_default();
+            staff.signed_in += u64::from(agent.signed_in);
+            match shown {
+                AgentState::Paused => staff.paused += 1,
+                AgentState::Offered
+                | AgentState::Talking
+                | AgentState::Held
+                | AgentState::WrapUp => staff.busy += 1,
+                AgentState::Ready | AgentState::NoPhone | AgentState::SignedOut => {}
+            }
+        }
+    }
+    found
+}
+
+/// The queue with whose caller an agent talks, and since when.
+fn talk(state: &State, agent: &AgentRow) -> Option<(Queue, TimeMs)> {
+    let Activity::Talking(call) = &agent.activity else {
+        return None;
+    };
+    let call = state.calls.get(call);
+    let call = call.filter(|_| agent_activity::talks(state, agent))?;
+    let queue = call.visit.as_ref()?.queue.clone();
+    Some(((call.tenant.clone(), queue), call.answered_at?))
+}
+
+/// The reason why supervisors should look at an agent at work, with its rank.
+fn notice(
+    state: &State,
+    now: TimeMs,
+    agent: &AgentRow,
+    shown: AgentState,
+) -> Option<(u8, api::BoardAgent)> {
+    let site = state.site(&agent.tenant);
+    let call = match &agent.activity {
+        Activity::Offered(call) | Activity::Talking(call) => state.calls.get(call),
+        Activity::Idle | Activity::WrapUp(_) => None,
+    };
+    let held_since = call.and_then(|call| state.held_too_long(call, now));
+    let held_since = held_since.filter(|(holder, _)| **holder == agent.id);
+    let usual_ms = usual_talk_ms(state, agent);
+    let talks_ms = now.since(agent.since);
+    let is_long = talks_ms > limits::TALK_LONG_MS.max(usual_ms.unwrap_or(0).saturating_mul(3));
+    let reason = agent.paused.as_deref();
+    let help = agent.workplace.help.as_ref();
+    let (rank, why, limit_ms) = if help.is_some() {
+        (0, "help", None)
+    } else if held_since.is_some() {
+        (1, "hold", None)
+    } else if shown == AgentState::Paused && agent.overdue {
+        let spec = reason.and_then(|reason| site?.pause(reason));
+        (0, "pause_over", spec.and_then(|pause| pause.limit_ms))
+    } else if shown == AgentState::Paused && agent.paused_by_misses() {
+        (0, "missed", None)
+    } else if shown == AgentState::NoPhone {
+        (2, "no_phone", None)
+    } else if shown == AgentState::Talking && is_long && !agent.inbox.blocks_calls() {
+        (3, "long_talk", usual_ms)
+    } else if shown == AgentState::Paused {
+        (4, "paused", None)
+    } else if !agent.signed_in {
+        (5, "sign_out_follows", None)
+    } else if agent.next_pause().is_some() {
+        (5, "pause_follows", None)
+    } else {
+        return None;
+    };
+    let notice = api::BoardAgent {
+        id: agent.id.to_string(),
+        name: site.and_then(|site| agent_name(site, &agent.id)),
+        state: shown.as_str().to_owned(),
+        since_at: agent.since.rfc3339(),
+        why: why.to_owned(),
+        reason: match (help, shown) {
+            (Some(help), _) => Some(help.text.clone()).filter(|text| !text.is_empty()),
+            (None, AgentState::NoPhone) => {
+                Some(strowger_api::reword(&state.no_phone_reason(agent)))
+            }
+            (None, _) => reason.map(str::to_owned),
+        },
+        limit_ms,
+        is_urgent: rank < 4,
+        call: call.map(|call| call.id.to_string()),
+    };
+    Some((rank, notice))
+}
+
+/// How long calls of the queue last that the agent serves, with hold and wrap-up.
+fn usual_talk_ms(state: &State, agent: &AgentRow) -> Option<u64> {
+    let queue = Subject::Queue(agent.serving.clone()?);
+    let row = state.figures.get(&(agent.tenant.clone(), queue))?;
+    row.tally.mean_handling_ms()
+}
+
+fn queue(state: &State, by: &Watching<'_>, key: &Queue, agents: &Agents) -> api::BoardQueue {
+    let own = std::slice::from_ref(key);
+    let service = |span| by.recent.service(state, own, span, by.now, &agents.talks);
+    let staff = agents.staff.get(key).copied().unwrap_or_default();
+    let spec = state.site(&key.0).and_then(|site| site.queues.get(&key.1));
+    let percent = spec.and_then(|spec| spec.sl_percent);
+    let mut queue = api::BoardQueue {
+        name: key.1.to_string(),
+        waiting: state.waiting_count(key),
+        ringing: ringing(state, key),
+        waiting_since_at: oldest(state, key).map(TimeMs::rfc3339),
+        free: count(state.free_agents(key)),
+        busy: staff.busy,
+        paused: staff.paused,
+        signed_in: staff.signed_in,
+        today: service(Span::Today),
+        half_hour: service(Span::HalfHour),
+        sl_formula: spec.map_or("", |spec| spec.sl_formula.as_str()).to_owned(),
+        sl_target_ms: spec.map(|spec| spec.sl_ms),
+        sl_goal_permille: Some(percent.unwrap_or(core_limits::SL_PERCENT) * 10),
+        missing_agents: None,
+        needed_next_hour: None,
+    };
+    queue.missing_agents = missing_agents(&queue);
+    queue
+}
+
+/// Callers of a queue who have an agent already: the phone rings, or the agent still hears who calls.
+fn ringing(state: &State, key: &Queue) -> u64 {
+    let has_nobody = |call: &&CallRow| {
+        let visit = call.visit.as_ref();
+        visit.is_none_or(|visit| visit.offers.is_empty())
+    };
+    let left = count(state.waiting(key).filter(has_nobody).count());
+    state.waiting_count(key).saturating_sub(left)
+}
+
+/// When the caller came who waits longest in a queue.
+fn oldest(state: &State, key: &Queue) -> Option<TimeMs> {
+    let entered = state.waiting(key);
+    let entered = entered.filter_map(|call| Some(call.visit.as_ref()?.entered_at));
+    entered.min()
+}
+
+fn is_below_goal(queue: &api::BoardQueue) -> bool {
+    let level = queue.half_hour.as_ref().and_then(|one| one.sl_permille);
+    level
+        .zip(queue.sl_goal_permille)
+        .is_some_and(|(level, goal)| level < goal)
+}
+
+/// Less comes first on the board.
+type Danger = (
+    Reverse<bool>,
+    Reverse<u64>,
+    Reverse<u64>,
+    Reverse<bool>,
+    String,
+);
+
+/// The place of a queue: nobody free for those who wait, then the longest wait against the target, then the number
+/// of those who wait. `waits_ms` is the longest wait.
+fn danger(queue: &api::BoardQueue, waits_ms: u64) -> Danger {
+    let target_ms = queue.sl_target_ms.unwrap_or(0).max(1_000);
+    // Quarters of the target, so that queues that are much the same do not change places all the time.
+    let lateness = waits_ms.saturating_mul(4) / target_ms;
+    (
+        Reverse(queue.waiting > queue.ringing && queue.free == 0),
+        Reverse(lateness),
+        Reverse(queue.waiting),
+        Reverse(is_below_goal(queue)),
+        queue.name.clone(),
+    )
+}
+
+fn missing_agents(queue: &api::BoardQueue) -> Option<u64> {
+    let half_hour = queue.half_hour.as_ref()?;
+    let is_judged = half_hour.offered >= limits::CALLS_JUDGED_MIN && is_below_goal(queue);
+    let today = queue.today.as_ref().and_then(|today| today.aht_ms);
+    let handling_ms = half_hour.aht_ms.or(today).filter(|_| is_judged)?;
+    let real = |number: u64| f64::from(u32::try_from(number).unwrap_or(u32::MAX));
+    let load = Load {
+        calls_per_s: real(half_hour.offered) / 1_800.0,
+        handling_s: real(handling_ms) / 1_000.0,
+        target_s: real(queue.sl_target_ms?) / 1_000.0,
+        patience_s: None,
+    };
+    let needed = load.needed(real(queue.sl_goal_permille?) / 1_000.0)?;
+    let missing = u64::from(needed.agents).saturating_sub(queue.free + queue.busy);
+    (missing > 0).then_some(missing)
+}
+
+/// All queues together. Targets and goals are given where all agree.
+fn total(
+    state: &State,
+    by: &Watching<'_>,
+    seen: &[Queue],
+    queues: &[api::BoardQueue],
+    agents: &Agents,
+) -> api::BoardQueue {
+    let service = |span| by.recent.service(state, seen, span, by.now, &agents.talks);
+    let shared = |of: fn(&api::BoardQueue) -> Option<u64>| {
+        let first = of(queues.first()?)?;
+        let is_shared = queues.iter().all(|one| of(one) == Some(first));
+        is_shared.then_some(first)
+    };
+    let number = |state: AgentState| {
+        let number = agents.serving.get(state.as_str());
+        number.copied().unwrap_or(0)
+    };
+    let busy = [
+        AgentState::Offered,
+        AgentState::Talking,
+        AgentState::Held,
+        AgentState::WrapUp,
+    ];
+    let (paused, no_phone) = (number(AgentState::Paused), number(AgentState::NoPhone));
+    let ready = number(AgentState::Ready);
+    let busy: u64 = busy.map(number).iter().sum();
+    // Agents who are free for other queues only do not help those who wait. Nor does it help them that callers of other
+    // queues are being served.
+    let is_starved = queues
+        .iter()
+        .any(|one| one.waiting > one.ringing && one.free == 0);
+    let formula = queues.first().map_or("", |one| one.sl_formula.as_str());
+    let is_one = queues.iter().all(|one| one.sl_formula == formula);
+    api::BoardQueue {
+        name: String::new(),
+        waiting: queues.iter().map(|one| one.waiting).sum(),
+        ringing: queues.iter().map(|one| one.ringing).sum(),
+        waiting_since_at: queues
+            .iter()
+            .filter_map(|one| one.waiting_since_at.clone())
+            .min(),
+        free: if is_starved { 0 } else { ready },
+        busy,
+        paused,
+        signed_in: ready + busy + paused + no_phone,
+        today: service(Span::Today),
+        half_hour: service(Span::HalfHour),
+        sl_formula: match is_one {
+            true => formula.to_owned(),
+            false => Formula::default().as_str().to_owned(),
+        },
+        sl_target_ms: shared(|one| one.sl_target_ms),
+        sl_goal_permille: shared(|one| one.sl_goal_permille),
+        missing_agents: None,
+        needed_next_hour: None,
+    }
+}
+
+/// The name that came with a call.
+fn told(call: &CallRow) -> Option<String> {
+    Some(call.from.display.clone()).filter(|name| !name.is_empty())
+}
+
+fn caller(state: &State, by: &Watching<'_>, call: &CallRow) -> Option<api::BoardCaller> {
+    let visit = call.visit.as_ref()?;
+    let delay = state.delay_of(call)?;
+    let (agent, agent_state) = match delay {
+        Delay::Rings(agent) => (Some(agent), None),
+        Delay::Kept(agent, known) if by.scope.sees(state, Thing::Agent(agent.as_str())) => {
+            (Some(agent), Some(known.as_str().to_owned()))
+        }
+        Delay::Kept(..)
+        | Delay::NobodyAtWork
+        | Delay::NobodyFree
+        | Delay::Skills
+        | Delay::Missed
+        | Delay::Turn
+        | Delay::Unheard => (None, None),
+    };
+    let is_same = |row: &&UnreachedRow| {
+        let is_customer = call.customer.is_some() && row.customer == call.customer;
+        row.tenant == call.tenant
+            && row.client == call.client
+            && (is_customer || row.from.number == call.from.number)
+    };
+    let before = state.unreached.values().find(is_same);
+    Some(api::BoardCaller {
+        call: call.id.to_string(),
+        from: call.from.number.clone(),
+        name: told(call),
+        customer: call.customer.as_ref().map(ToString::to_string),
+        tier: None,
+        priority: visit.own_priority(),
+        since_at: visit.entered_at.rfc3339(),
+        why: delay.as_str().to_owned(),
+        agent: agent.map(ToString::to_string),
+        agent_state,
+        gave_up: before.map_or(0, |row| u64::from(row.times)),
+    })
+}
+
+/// Why a call looks stuck, if it does.
+fn stuck(state: &State, by: &Watching<'_>, call: &CallRow) -> Option<api::BoardCall> {
+    let name = |leg: &LegRow| party(&call.from.number, &leg.role);
+    let mut live = call.legs.iter().filter(|leg| leg.is_live());
+    let silent = live.find_map(|leg| {
+        let sound = by.sounds.get(&leg.id)?;
+        let since = by.now.before(sound.so_far.silent_ms);
+        if sound.is_silent {
+            Some(("no_sound_from", Some(name(leg)), Some(since)))
+        } else if sound.hears_nothing {
+            Some(("no_sound_to", Some(name(leg)), None))
+        } else {
+            None
+        }
+    });
+    let held = call.held_since.filter(|since| {
+        let is_answered = call.answered_at.is_some() && call.ending.is_none();
+        is_answered && by.now.since(*since) >= core_limits::HOLD_MAX_MS
+    });
+    let held = held.map(|since| ("hold", None, Some(since)));
+    let (why, party, since) = silent.or(held)?;
+    let (from, name, customer) = match state.changed_ends(call).from {
+        Some(end) => {
+            let now = super::agent_activity::party_at(call, end);
+            (now.number, now.name, now.customer)
+        }
+        None => {
+            let customer = call.customer.as_ref().map(ToString::to_string);
+            (call.from.number.clone(), told(call), customer)
+        }
+    };
+    Some(api::BoardCall {
+        call: call.id.to_string(),
+        from,
+        name,
+        customer,
+        agent: call.agent.as_ref().map(ToString::to_string),
+        why: why.to_owned(),
+        party,
+        since_at: since.map(TimeMs::rfc3339),
+    })
+}
+
+fn is_seen(by: &Watching<'_>, row: &UnreachedRow) -> bool {
+    let is_young = by.now.since(row.last_at) <= core_limits::UNREACHED_KEPT_MS;
+    is_young && by.scope.sees_unreached(row)
+}
+
+/// Callers who gave up and were not reached since, the last one first. Somebody who is being talked with now
+/// is left out.
+pub fn unreached(state: &State, by: &Watching<'_>) -> Vec<api::Unreached> {
+    let mut numbers: HashMap<&str, &CallRow> = HashMap::new();
+    let mut customers: HashMap<&CustomerId, &CallRow> = HashMap::new();
+    for call in state.calls.values().filter(|call| call.ending.is_none()) {
+        numbers.insert(call.from.number.as_str(), call);
+        numbers.insert(call.to.as_str(), call);
+        if let Some(customer) = &call.customer {
+            customers.insert(customer, call);
+        }
+    }
+    let rows = state.unreached.values();
+    let rows = rows.filter(|row| is_seen(by, row));
+    let listed = rows.filter_map(|row| {
+        let dial = state.way_to_unreached(row);
+        let own = row.customer.as_ref().and_then(|own| customers.get(own));
+        let own = own.or_else(|| numbers.get(row.from.number.as_str()));
+        let own = own.or_else(|| numbers.get(dial.as_deref()?));
+        let own = own.filter(|call| {
+            let queue = call.visit.as_ref().map(|visit| &visit.queue);
+            row.is_reached_for(call.client.as_ref(), queue)
+        });
+        if own.is_some_and(|call| call.answered_at.is_some()) {
+            return None;
+        }
+        let is_hidden = |call: &CallRow| !by.scope.sees(state, Thing::Call(&call.id.to_string()));
+        let own = own.filter(|call| !is_hidden(call));
+        let live = own.map(|call| if call.is_waiting() { "waits" } else { "called" });
+        let callback = state.callback_of_unreached(row);
+        let shown = api::Unreached {
+            id: row.id.to_string(),
+            queue: row.queue.to_string(),
+            from: row.from.number.clone(),
+            name: Some(row.from.display.clone()).filter(|name| !name.is_empty()),
+            customer: row.customer.as_ref().map(ToString::to_string),
+            times: u64::from(row.times),
+            waited_ms: row.waited_ms,
+            since_at: row.since.rfc3339(),
+            last_at: row.last_at.rfc3339(),
+            dial,
+            callback: callback.map(|id| id.to_string()),
+            no_callback: state.no_callback_for(row).map(str::to_owned),
+            call: own.map(|call| call.id.to_string()),
+            live: live.map(str::to_owned),
+        };
+        Some((row.last_at, shown))
+    });
+    let mut listed: Vec<(TimeMs, api::Unreached)> = listed.collect();
+    listed.sort_by_key(|(last_at, _)| Reverse(*last_at));
+    listed.into_iter().map(|(_, row)| row).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn queue_with_the_longest_wait_and_nobody_free_is_worst() {
+        let queue = |name: &str, waiting, free| api::BoardQueue {
+            name: name.to_owned(),
+            waiting,
+            free,
+            sl_target_ms: Some(20_000),
+            sl_goal_permille: Some(800),
+            half_hour: Some(api::BoardService {
+                sl_permille: Some(if name == "main" { 500 } else { 900 }),
+                ..api::BoardService::default()
+            }),
+            ..api::BoardQueue::default()
+        };
+        let mut queues = [
+            (queue("quiet", 0, 5), 0),
+            (queue("main", 1, 0), 5_000),
+            (queue("served", 9, 2), 90_000),
+            (queue("few", 2, 0), 14_500),
+            (queue("投诉", 13, 0), 14_000),
+        ];
+        queues.sort_by_cached_key(|(queue, waits_ms)| danger(queue, *waits_ms));
+        let names = queues.each_ref().map(|(queue, _)| queue.name.as_str());
+        assert_eq!(names, ["投诉", "few", "main", "served", "quiet"]);
+    }
+
+    #[test]
+    fn agents_free_for_other_queues_do_not_count_while_callers_wait() {
+        let (scope, recent, sounds) = (AccessScope::default(), Rolling::default(), HashMap::new());
+        let by = Watching {
+            scope: &scope,
+            recent: &recent,
+            sounds: &sounds,
+            now: TimeMs(0),
+        };
+        let queue = |waiting, free| api::BoardQueue {
+            waiting,
+            free,
+            ..api::BoardQueue::default()
+        };
+        let agents = Agents {
+            serving: BTreeMap::from([("ready".to_owned(), 5)]),
+            ..Agents::default()
+        };
+        let rings = api::BoardQueue {
+            ringing: 2,
+            ..queue(2, 0)
+        };
+        for (busy, other, free) in [
+            (queue(2, 0), queue(0, 5), 0),
+            (queue(2, 0), queue(1, 5), 0),
+            (queue(2, 1), queue(0, 5), 5),
+            (queue(0, 0), queue(0, 5), 5),
+            (rings, queue(0, 5), 5),
+        ] {
+            let queues = [busy, other];
+            let total = total(&State::default(), &by, &[], &queues, &agents);
+            assert_eq!((total.free, total.signed_in), (free, 5), "{queues:?}");
+        }
+    }
+}

@@ -1,0 +1,278 @@
+//! Views of agents, queues, callbacks and routing decisions.
+
+pub(crate) mod agent_activity;
+pub(crate) mod agent_names;
+pub mod board;
+pub mod outages;
+
+pub use self::agent_activity::calls_outside;
+
+use std::collections::BTreeMap;
+
+use strowger_api as api;
+use strowger_core::acd::agent::{AgentRow, AgentState};
+use strowger_core::acd::callback::CallbackState;
+use strowger_core::acd::explanation::Explanation;
+use strowger_core::call::CallRow;
+use strowger_core::ids::{AgentId, SkillName};
+use strowger_core::operations::restore_hold::HeldWork;
+use strowger_core::site::Site;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_statistics::Of;
+
+use super::count;
+use super::pbx::registrations_count;
+use crate::security::access_scope::{AccessScope, Thing};
+
+/// The overview of what a token sees. `alarms` are worked out elsewhere.
+pub fn overview(
+    state: &State,
+    now: TimeMs,
+    alarms: Vec<api::Alarm>,
+    scope: &AccessScope,
+) -> api::Overview {
+    let mut queues = queues(state, now);
+    queues.retain(|queue| scope.sees(state, Thing::Queue(&queue.name)));
+    let mut figures = strowger_statistics::live(state, Of::Queue, now);
+    figures.retain(|one| scope.sees_figures(state, Of::Queue, &one.name));
+    let calls = state.calls.keys();
+    let calls =
+        calls.filter(|id| scope.is_everything() || scope.sees(state, Thing::Call(&id.to_string())));
+    let mut agents: BTreeMap<String, u64> = AgentState::ALL
+        .iter()
+        .map(|state| (state.as_str().to_owned(), 0))
+        .collect();
+    let seen = state.agents.values();
+    for agent in seen.filter(|row| scope.sees(state, Thing::Agent(row.id.as_str()))) {
+        *agents
+            .entry(agent_activity::shown(state, agent).as_str().to_owned())
+            .or_default() += 1;
+    }
+    api::Overview {
+        at: now.rfc3339(),
+        calls: count(calls.count()),
+        registrations: if scope.is_everything() {
+            registrations_count(state)
+        } else {
+            0
+        },
+        waiting: queues.iter().map(|queue| queue.waiting).sum(),
+        longest_wait_ms: queues
+            .iter()
+            .map(|queue| queue.longest_wait_ms)
+            .max()
+            .unwrap_or(0),
+        agents,
+        figures,
+        total: Box::new(strowger_statistics::total(state, now, |one| {
+            scope.sees_subject(state, one)
+        })),
+        alarms,
+        pause_reasons: pause_reasons(state, scope),
+    }
+}
+
+/// All pause reasons, each once. They are not told to a client company.
+fn pause_reasons(state: &State, scope: &AccessScope) -> Vec<String> {
+    let sites = state.sites.values().filter(|_| !scope.is_clients());
+    let pauses = sites.flat_map(|row| &row.site.pauses);
+    let mut reasons: Vec<String> = Vec::new();
+    for pause in pauses {
+        if !reasons.contains(&pause.reason) {
+            reasons.push(pause.reason.clone());
+        }
+    }
+    reasons
+}
+
+fn times(row: &AgentRow, now: TimeMs) -> BTreeMap<String, u64> {
+    let times = row.times_at(now);
+    let states = AgentState::ALL.into_iter();
+    states
+        .filter(|state| *state != AgentState::SignedOut)
+        .map(|state| {
+            (
+                format!("{}_ms", state.as_str()),
+                times.get(state.slot()).copied(),
+            )
+        })
+        .filter_map(|(word, time)| Some((word, time?)))
+        .collect()
+}
+
+fn levels(skills: &BTreeMap<SkillName, u8>) -> BTreeMap<String, u8> {
+    let skills = skills.iter();
+    skills
+        .map(|(skill, level)| (skill.to_string(), *level))
+        .collect()
+}
+
+/// Agents.
+pub fn agents(state: &State) -> Vec<api::Agent> {
+    // Times are counted up to the time of the log, so that every node shows the same.
+    let now = state.meta.now;
+    state
+        .agents
+        .values()
+        .map(|row| {
+            let shown = agent_activity::shown(state, row);
+            let spec = state
+                .site(&row.tenant)
+                .and_then(|site| site.agents.get(&row.id));
+            let call = state.call_at(row);
+            let reason = match shown {
+                AgentState::Paused => state.not_ready_reason(row),
+                AgentState::NoPhone => Some(strowger_api::reword(&state.no_phone_reason(row))),
+                _ => row.next_pause().map(|next| format!("then pause: {next}")),
+            };
+            api::Agent {
+                id: row.id.to_string(),
+                extension: row.extension.as_ref().map(ToString::to_string),
+                state: shown.as_str().to_owned(),
+                reason,
+                next_pause: row.next_pause().map(str::to_owned),
+                next_sign_out: !row.signed_in && shown != AgentState::SignedOut,
+                name: state
+                    .site(&row.tenant)
+                    .and_then(|site| agent_name(site, &row.id)),
+                since_at: row.since.rfc3339(),
+                calls: row.calls,
+                talk_ms: row.talk_ms,
+                times: times(row, now),
+                at_work_ms: row.at_work_at(now),
+                team: spec.and_then(|spec| Some(spec.team.as_ref()?.to_string())),
+                skills: spec.map(|spec| levels(&spec.skills)).unwrap_or_default(),
+                call: call.map(|call| call.id.to_string()),
+                with: call.and_then(|call| agent_activity::party_of(state, call, row)),
+                queues: row.queues(spec).map(ToString::to_string).collect(),
+                loans: row
+                    .loans
+                    .iter()
+                    .map(|(queue, until)| (queue.to_string(), until.rfc3339()))
+                    .collect(),
+            }
+        })
+        .collect()
+}
+
+/// An agent's display name, or else that of their extension.
+pub fn agent_name(site: &Site, agent: &AgentId) -> Option<String> {
+    let spec = site.agents.get(agent)?;
+    spec.name
+        .clone()
+        .or_else(|| site.extensions.get(spec.extension.as_ref()?)?.name.clone())
+}
+
+/// Queues with their live figures.
+pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
+    let sites = state.sites.iter();
+    sites
+        .flat_map(|(tenant, row)| {
+            row.site
+                .queues
+                .iter()
+                .map(move |queue| (tenant, row, queue))
+        })
+        .map(|(tenant, row, (name, spec))| {
+            let key = (tenant.clone(), name.clone());
+            let entered = |call: &CallRow| call.visit.as_ref().map(|visit| visit.entered_at);
+            let oldest = state.waiting(&key).filter_map(entered).min();
+            let serving = || {
+                state.agents.values().filter(|agent| {
+                    agent.tenant == *tenant
+                        && row.site.agents.get(&agent.id).is_some_and(|a| {
+                            a.queues.contains(name) || agent.loans.contains_key(name)
+                        })
+                })
+            };
+            api::Queue {
+                name: name.to_string(),
+                strategy: spec.strategy.as_str().to_owned(),
+                waiting: count(state.waiting(&key).count()),
+                longest_wait_ms: oldest.map_or(0, |entered| now.since(entered)),
+                agents_ready: count(state.free_agents(&key)),
+                agents_signed_in: count(serving().filter(|agent| agent.signed_in).count()),
+            }
+        })
+        .collect()
+}
+
+/// Why a call was offered to which agent, one entry for each assignment.
+pub fn explanation(row: &Explanation) -> api::Explanation {
+    let names = |agents: &[AgentId]| agents.iter().map(ToString::to_string).collect();
+    api::Explanation {
+        missed: Vec::new(),
+        call: row.call.to_string(),
+        index: row.index,
+        at: row.at.rfc3339(),
+        queue: row.queue.to_string(),
+        strategy: row.strategy.as_str().to_owned(),
+        relax_step: u64::from(row.step),
+        winners: names(&row.winners),
+        waited_ms: row.waited_ms,
+        score_milli: row.score,
+        weight: row.weight,
+        priority: row.priority,
+        aged: row.aged,
+        meant: row.meant,
+        candidates: row
+            .candidates
+            .iter()
+            .map(|one| api::Considered {
+                agent: one.agent.to_string(),
+                idle_ms: one.idle_ms,
+                calls: one.calls,
+                talk_ms: one.talk_ms,
+                last_offer: one.last_offer,
+            })
+            .collect(),
+        excluded: row
+            .excluded
+            .iter()
+            .map(|(agent, why)| api::Excluded {
+                agent: agent.to_string(),
+                reason: why.as_str().to_owned(),
+            })
+            .collect(),
+        candidates_in_all: u64::from(row.counts.candidates),
+        members: u64::from(row.counts.members),
+        working: u64::from(row.counts.working),
+        unfit: u64::from(row.counts.unfit),
+    }
+}
+
+/// Open callbacks, in the order in which they were requested.
+pub fn callbacks(state: &State) -> Vec<api::Callback> {
+    let rows = state.callbacks.values();
+    rows.map(|row| {
+        let queue = (row.tenant.clone(), row.queue.clone());
+        let closed = row.state == CallbackState::Waiting && !state.calls_back_now(&queue);
+        let is_held = state
+            .meta
+            .restore_hold
+            .covers(&HeldWork::Callbacks, row.id.index());
+        let next_at = match &row.state {
+            _ if is_held => None,
+            CallbackState::Resting { until } => Some(*until),
+            _ if closed => state.calls_back_at(&queue),
+            _ => None,
+        };
+        api::Callback {
+            id: row.id.to_string(),
+            queue: row.queue.to_string(),
+            number: row.from.number.clone(),
+            name: Some(row.from.display.clone()).filter(|name| !name.is_empty()),
+            to: row.to.clone(),
+            state: if closed { "closed" } else { row.state.as_str() }.to_owned(),
+            taken_at: row.taken_at.rfc3339(),
+            since: row.since.rfc3339(),
+            attempts: u64::from(row.attempts),
+            next_at: next_at.map(TimeMs::rfc3339),
+            call: row.state.call().map(|call| call.to_string()),
+            agent: row.state.agent().map(ToString::to_string),
+            customer: row.customer.as_ref().map(ToString::to_string),
+        }
+    })
+    .collect()
+}

@@ -1,0 +1,279 @@
+//! Views of live calls and CDRs.
+
+pub(crate) mod data;
+pub(crate) mod quality;
+pub(crate) mod segments;
+pub mod summary;
+
+pub use self::quality::{live_sound, recorded_sound};
+pub use self::segments::hide_listeners;
+
+use std::collections::{BTreeMap, HashMap};
+
+use strowger_api as api;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::quality::LiveQuality;
+use strowger_core::call::{CallRow, Desired, Exit, LegRole, LegRow, Observed, Visit};
+use strowger_core::ids::LegId;
+use strowger_core::pbx::transfer::Transfer;
+use strowger_core::srtp::MediaKind;
+use strowger_core::state::State;
+use strowger_core::statistics::counted::{Countable, Counted};
+use strowger_core::statistics::tally::Fact;
+use strowger_core::time::TimeMs;
+use strowger_dialplan::party::party;
+
+use super::acd::agent_activity;
+use super::trunk::failure;
+use super::{count, desktop};
+
+/// Live calls, oldest first. `sounds` is how their legs sound, as far as that is known.
+pub fn calls(state: &State, now: TimeMs, sounds: &HashMap<LegId, LiveQuality>) -> Vec<api::Call> {
+    // The answer for a site takes a look at all of its extensions, so it is found once.
+    let mut encrypts = BTreeMap::new();
+    let calls = state.calls.values().map(|row| {
+        let known = encrypts.entry(&row.tenant);
+        let encrypts = *known.or_insert_with(|| uses_encryption(state, row));
+        api::Call {
+            encrypted: is_encrypted(row).filter(|_| encrypts),
+            ..plain_call(state, row, now, sounds)
+        }
+    });
+    calls.collect()
+}
+
+/// One live call.
+pub fn call(
+    state: &State,
+    row: &CallRow,
+    now: TimeMs,
+    sounds: &HashMap<LegId, LiveQuality>,
+) -> api::Call {
+    api::Call {
+        encrypted: is_encrypted(row).filter(|_| uses_encryption(state, row)),
+        ..plain_call(state, row, now, sounds)
+    }
+}
+
+fn uses_encryption(state: &State, row: &CallRow) -> bool {
+    let site = state.site(&row.tenant);
+    site.is_some_and(|site| site.uses_encryption())
+}
+
+/// Whether the sound of all parties of a call is encrypted; `None` while no leg is up.
+pub(super) fn is_encrypted(row: &CallRow) -> Option<bool> {
+    let up = row.legs.iter().filter(|leg| leg.seen == Observed::Answered);
+    let each = up.map(|leg| leg.media == MediaKind::Srtp);
+    each.reduce(|all, one| all && one)
+}
+
+/// A live call, without a word on encryption.
+fn plain_call(
+    state: &State,
+    row: &CallRow,
+    now: TimeMs,
+    sounds: &HashMap<LegId, LiveQuality>,
+) -> api::Call {
+    let visit = row.visit.as_ref();
+    let offered = visit
+        .and_then(|visit| visit.offers.first())
+        .map(|offer| &offer.agent);
+    let origin = row.callback.and_then(|origin| state.callbacks.get(&origin));
+    let own = origin.filter(|origin| origin.state.call() == Some(row.id));
+    let kept = own.and_then(|origin| origin.state.agent());
+    let left = row
+        .answered_at
+        .or_else(|| row.ending.is_some().then_some(now));
+    let (from, to) = row.ends();
+    let is_called_back = row.callback.is_some();
+    let caller_name = agent_activity::caller_name(state, row);
+    let to_name = match is_called_back {
+        true => caller_name.clone(),
+        false => agent_activity::extension_name(state, row, &row.to),
+    };
+    let changed = state.changed_ends(row);
+    api::Call {
+        id: row.id.to_string(),
+        state: row.state().word().to_owned(),
+        from: from.to_owned(),
+        call_data: data::call_data(&row.data.variables, &row.menus, &row.segments),
+        from_name: caller_name.filter(|_| !is_called_back),
+        to: to.to_owned(),
+        to_name,
+        now_from: changed.from.map(|end| agent_activity::party_at(row, end)),
+        now_to: changed.to.map(|end| agent_activity::party_at(row, end)),
+        calls_out: is_called_back || agent_activity::calls_outside(row),
+        started_at: row.started_at.rfc3339(),
+        queue: visit.map(|visit| visit.queue.to_string()),
+        agent: row
+            .agent
+            .as_ref()
+            .or(offered)
+            .or(kept)
+            .map(ToString::to_string),
+        customer: row.customer.as_ref().map(ToString::to_string),
+        tier: None,
+        position: state.position(row),
+        priority: visit.map(Visit::own_priority),
+        relax_step: visit.map(|visit| count(visit.step)),
+        wait_ms: visit.map(|visit| left.unwrap_or(now).since(visit.entered_at)),
+        node: Some(row.owner.to_string()),
+        address: row.address.to_string(),
+        epoch: row.epoch,
+        parked_at: row.parked_at().map(str::to_owned),
+        menu: row.guided().map(|guided| guided.run.script.to_string()),
+        parties: segments::parties(row),
+        listeners: segments::listeners(row),
+        recording: row.recording.state().map(str::to_owned),
+        encrypted: None,
+        client: row.client.as_ref().map(ToString::to_string),
+        sound: live_sound(row, sounds),
+        legs: row
+            .legs
+            .iter()
+            .map(|one| leg(row.from.number.as_str(), one))
+            .collect(),
+    }
+}
+
+fn leg(caller: &str, row: &LegRow) -> api::Leg {
+    // Somebody who took up a call has called us as well.
+    let is_incoming = row.role == LegRole::Caller || row.target.is_none();
+    let direction = if is_incoming { "in" } else { "out" };
+    api::Leg {
+        id: row.id.to_string(),
+        sip_call_id: row.sip_call_id.clone(),
+        direction: direction.to_owned(),
+        party: party(caller, &row.role),
+        remote: row.remote.clone(),
+        codec: row.codec.map(|codec| codec.as_str().to_owned()),
+        media: row.codec.map(|_| row.media.as_str().to_owned()),
+        secure_signalling: row.is_secure_signalling(),
+        state: leg_state(row).to_owned(),
+        started_at: row.started_at.rfc3339(),
+        answered_at: row.answered_at.map(TimeMs::rfc3339),
+        ended_at: row.ended_at.map(TimeMs::rfc3339),
+    }
+}
+
+fn leg_state(row: &LegRow) -> &'static str {
+    match (row.seen, row.want) {
+        (Observed::Ended, _) => "ended",
+        (Observed::Answered, _) if row.held => "held",
+        (Observed::Answered, _) => "answered",
+        (Observed::Fresh, Desired::Alert) if row.role != LegRole::Caller => "ringing",
+        (Observed::Fresh, _) => "proceeding",
+    }
+}
+
+fn exit(exit: &Exit) -> api::Exit {
+    api::Exit {
+        queue: exit.queue.to_string(),
+        cause: exit.cause.as_str().to_owned(),
+        at: exit.at.rfc3339(),
+        waited_ms: exit.waited_ms,
+    }
+}
+
+fn transfer(transfer: &Transfer) -> api::Transfer {
+    let talk = transfer.talk.as_ref();
+    api::Transfer {
+        by: transfer.by.clone(),
+        to: transfer.to.clone(),
+        at: transfer.at.rfc3339(),
+        status: transfer.report().status,
+        talk_ms: talk.map_or(0, |talk| talk.talk_ms),
+        queue: talk.and_then(|talk| Some(talk.queue.as_ref()?.to_string())),
+        agent: talk.and_then(|talk| Some(talk.agent.as_ref()?.to_string())),
+        consult: transfer.consult.map(|call| call.to_string()),
+    }
+}
+
+/// The record stored under `key`.
+pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
+    let (from, to) = row.ends();
+    api::Cdr {
+        id: row.id.to_string(),
+        cursor: hex::encode(key),
+        call: row.call.to_string(),
+        from: from.to_owned(),
+        to: to.to_owned(),
+        direction: row.course().as_str().to_owned(),
+        answered_by: row.answered_by().map(|by| by.as_str().to_owned()),
+        started_at: row.started_at.rfc3339(),
+        queued_at: row.first_wait().map(|wait| wait.since.rfc3339()),
+        answered_at: row.first_answered_at().map(TimeMs::rfc3339),
+        ended_at: row.ended_at.rfc3339(),
+        wait_ms: row.first_wait().map(|wait| wait.ms),
+        total_wait_ms: row.total_wait_ms(),
+        talk_ms: row.talk_ms,
+        wrap_ms: row.counted.iter().map(wrapped_ms).sum(),
+        queue: row.queue.as_ref().map(ToString::to_string),
+        agent: row.agent.as_ref().map(ToString::to_string),
+        trunk: row
+            .way_out()
+            .or(row.trunk.as_ref())
+            .map(ToString::to_string),
+        customer: row.customer.as_ref().map(ToString::to_string),
+        name: None,
+        callback: row.callback.map(|call| call.to_string()),
+        node: Some(row.node.to_string()),
+        disposition: row.disposition.as_str().to_owned(),
+        sip_status: Some(row.cause.status),
+        trunk_failure: failure::of(row),
+        q850: Some(row.cause.q850),
+        exits: row.exits.iter().map(exit).collect(),
+        transfers: row.transfers.iter().map(transfer).collect(),
+        not_forwarded: segments::not_forwarded(row),
+        segments: segments::segments(row),
+        joined: row.joined.map(|call| call.to_string()),
+        recordings: row.recording.iter().map(ToString::to_string).collect(),
+        recording_refused: row.recording_refused,
+        call_data: data::call_data(&row.data, &row.menus, &row.segments),
+        survey: row
+            .survey
+            .iter()
+            .flat_map(|survey| survey.answers.clone())
+            .collect(),
+        summary: desktop::summary(&row.summary),
+        client: row.client.as_ref().map(ToString::to_string),
+        counted: {
+            let facts = row.counted.iter().filter_map(counted);
+            facts.chain(counted_outcomes(row)).collect()
+        },
+        sound: recorded_sound(row),
+        legs: row.legs.iter().map(|one| leg(&row.from, one)).collect(),
+    }
+}
+
+fn wrapped_ms(one: &Counted) -> u64 {
+    match one.fact {
+        Fact::Wrapped(ms) | Fact::OutboundWrapped(ms) => ms,
+        _ => 0,
+    }
+}
+
+/// A fact of a call, unless no figure of calls has it, such as the length of a talk.
+fn counted(one: &Counted) -> Option<api::Counted> {
+    let figures = Countable::ALL.into_iter();
+    let figures = figures.filter(|figure| figure.counts(one.fact));
+    let figures: Vec<String> = figures.map(|figure| figure.as_str().to_owned()).collect();
+    (!figures.is_empty()).then(|| api::Counted {
+        at: one.at.rfc3339(),
+        figures,
+        queue: one.queue.as_ref().map(ToString::to_string),
+        agent: one.agent.as_ref().map(ToString::to_string),
+    })
+}
+
+/// The outcomes of a call, as figures count them.
+fn counted_outcomes(row: &CdrRow) -> impl Iterator<Item = api::Counted> {
+    row.counted_outcomes()
+        .into_iter()
+        .map(|outcome| api::Counted {
+            at: row.ended_at.rfc3339(),
+            figures: vec![Countable::Outcomes.as_str().to_owned()],
+            queue: outcome.queue.map(|queue| queue.to_string()),
+            agent: Some(outcome.agent.to_string()),
+        })
+}

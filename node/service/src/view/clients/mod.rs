@@ -1,0 +1,3 @@
+//! Clients of an outsourcer.
+
+pub mod quotas;

@@ -1,0 +1,151 @@
+//! Faults of the nodes' machines: addresses they cannot have, and full disks.
+//!
+//! Worked out from rows, so that every node shows the same. The consequences are decided in
+//! `apply`, not here.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use strowger_core::cluster::address::AddressRow;
+use strowger_core::cluster::host::{Bar, Disk};
+use strowger_core::ids::NodeId;
+use strowger_core::state::State;
+use strowger_platform::fault::code;
+
+use crate::view::operations::alarms::Finding;
+
+/// All faults of the nodes' machines, except for the nodes' own conditions.
+pub(crate) fn findings(state: &State) -> Vec<Finding> {
+    let mut found = Vec::new();
+    // The addresses that a node cannot have for one reason.
+    let mut barred: BTreeMap<(NodeId, String), (Vec<IpAddr>, &'static str)> = BTreeMap::new();
+    for row in state.addresses.values() {
+        if let Some(finding) = unserved(row) {
+            found.push(finding);
+            continue;
+        }
+        for (node, why) in &row.barred {
+            let up = state.nodes.get(node).is_some_and(|node| node.up);
+            // Where addresses do not move, other nodes are not expected to have them.
+            if up && *why != Bar::NotHere {
+                let entry = barred.entry((*node, strowger_api::reword(&why.to_string())));
+                let (addresses, _) = entry.or_insert((Vec::new(), why.next()));
+                addresses.push(row.address);
+            }
+        }
+    }
+    found.extend(barred.into_iter().map(|((node, why), (addresses, next))| {
+        let alone = addresses
+            .iter()
+            .find_map(|address| only_holder(state, *address));
+        let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
+        let addresses = addresses.join(", ");
+        let mut what = format!("{node} cannot hold {addresses}: {why}");
+        if let Some(holder) = alone {
+            let then =
+                format!("; if {holder} fails, failover is impossible and phones lose service");
+            what.push_str(&then);
+        }
+        let finding = Finding::new(code::ADDRESS_BARRED, node, what, next);
+        if alone.is_some() {
+            finding
+        } else {
+            finding.warning()
+        }
+    }));
+    if !state.has_room() {
+        let what =
+            "most nodes' disks are nearly full: new calls and changes are rejected".to_owned();
+        let next = "free disk space; service resumes automatically";
+        found.push(Finding::new(code::DISK_FULL, "the exchange", what, next));
+    }
+    found
+}
+
+/// The holder of an address when no other node that is up can have it.
+fn only_holder(state: &State, address: IpAddr) -> Option<NodeId> {
+    let row = state.addresses.get(&address)?;
+    let holder = row.holder?;
+    let up = state.nodes.values().filter(|node| node.up);
+    let mut others = up.filter(|node| node.id != holder);
+    let none = others.all(|node| row.barred.contains_key(&node.id));
+    none.then_some(holder)
+}
+
+/// A service address that no node serves.
+fn unserved(row: &AddressRow) -> Option<Finding> {
+    let address = row.address;
+    if let (Some(holder), Some(why)) = (row.holder, &row.trouble) {
+        let what = format!(
+            "{holder} is not serving {address}, and no other node can take over: {}",
+            strowger_api::reword(&why.to_string())
+        );
+        return Some(Finding::new(
+            code::ADDRESS_UNHELD,
+            address,
+            what,
+            why.next(),
+        ));
+    }
+    if row.holder.is_some() {
+        return None;
+    }
+    let mut what = format!("no node holds service address {address}: its phones have no service");
+    let mut reasons: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (node, why) in &row.barred {
+        let nodes = reasons
+            .entry(strowger_api::reword(&why.to_string()))
+            .or_default();
+        nodes.push(node.to_string());
+    }
+    for (why, nodes) in reasons {
+        what.push_str(&format!("; {}: {why}", nodes.join(", ")));
+    }
+    // A machine that is down may be able to have it.
+    let next = row
+        .barred
+        .values()
+        .find(|why| **why != Bar::NotHere)
+        .map_or(
+            "start the nodes that are down, or correct service_addresses in the site file",
+            Bar::next,
+        );
+    Some(Finding::new(code::ADDRESS_UNHELD, address, what, next))
+}
+
+/// Why a node serves nothing although it is up, as texts; empty if it serves.
+pub fn unable(state: &State, node: NodeId) -> Vec<String> {
+    let mut why = Vec::new();
+    let own = state.nodes.get(&node);
+    if own.is_some_and(|own| own.host.disk == Disk::Full) {
+        why.push("the disk is nearly full: new calls are rejected".to_owned());
+    }
+    let rows = || state.addresses.values();
+    why.extend(
+        rows()
+            .filter(|row| row.holder == Some(node))
+            .filter_map(|row| {
+                let trouble = row.trouble.as_ref()?;
+                Some(format!(
+                    "{}: {}; {}",
+                    row.address,
+                    strowger_api::reword(&trouble.to_string()),
+                    trouble.next()
+                ))
+            }),
+    );
+    if rows().any(|row| row.holder == Some(node)) {
+        return why;
+    }
+    let barred = rows().filter_map(|row| {
+        let bar = row.barred.get(&node)?;
+        Some(format!(
+            "cannot hold {}: {}; {}",
+            row.address,
+            strowger_api::reword(&bar.to_string()),
+            bar.next()
+        ))
+    });
+    why.extend(barred);
+    why
+}

@@ -1,0 +1,381 @@
+//! Nodes and service addresses, as the committed state has them and as the answering node sees
+//! them.
+//!
+//! Without a majority the committed state is out of date: nobody can commit that a node is down,
+//! or that this node has been started again. What this node can reach then counts instead.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use strowger_api as api;
+use strowger_cluster::{ClusterFigures, Liveness, Member, Role};
+use strowger_core::cluster::address::AddressRow;
+use strowger_core::ids::NodeId;
+use strowger_core::ports::NodeNumber;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_platform::peer::PeerStatus;
+
+use crate::view::count;
+use crate::view::operations::backups;
+
+/// The nodes as seen from one of them.
+#[derive(Clone, Copy, Debug)]
+pub struct Reach<'a> {
+    /// The node that answers.
+    pub own: NodeId,
+    /// The incarnation it runs as.
+    pub incarnation: u64,
+    /// The members of the cluster, and which of them answer.
+    pub members: &'a [Member],
+    /// True while this node reaches no majority.
+    pub cut_off: bool,
+}
+
+impl Reach<'_> {
+    /// The state of a node in a word. `fenced_off` is what the node says itself, if it was asked
+    /// and answered.
+    pub(crate) fn state(
+        &self,
+        state: &State,
+        id: NodeId,
+        fenced_off: Option<bool>,
+    ) -> &'static str {
+        let row = state.nodes.get(&id);
+        let member = self.member(id).map(|member| member.liveness);
+        let is_up = if self.cut_off {
+            self.answers(id)
+        } else {
+            row.is_some_and(|row| row.up)
+        };
+        match (member, fenced_off) {
+            _ if !is_up => "down",
+            (Some(Liveness::Dead { .. }), _) | (_, Some(true)) => "down",
+            // A node that says nothing may hang: its kernel still holds the connections.
+            (Some(Liveness::Suspect { .. }), _) | (_, None) => "suspect",
+            _ if row.is_some_and(|row| row.draining) => "draining",
+            _ => "up",
+        }
+    }
+
+    /// The number of nodes that are up.
+    pub(crate) fn up(&self, state: &State) -> usize {
+        let nodes = state.nodes.values();
+        if self.cut_off {
+            nodes.filter(|row| self.answers(row.id)).count()
+        } else {
+            nodes.filter(|row| row.up).count()
+        }
+    }
+
+    /// The nodes that do not answer this one.
+    pub fn silent(&self) -> Vec<NodeId> {
+        let members = self.members.iter().map(|member| NodeId(member.node));
+        members.filter(|id| !self.answers(*id)).collect()
+    }
+
+    /// Why the holder of a service address does not serve it, as far as only this node knows.
+    pub(crate) fn unserved(&self, state: &State, row: &AddressRow) -> Option<&'static str> {
+        let holder = row.holder.filter(|_| self.cut_off)?;
+        let is_this_start = || {
+            let row = state.nodes.get(&self.own);
+            row.is_some_and(|row| row.up && row.incarnation == self.incarnation)
+        };
+        if !self.answers(holder) {
+            Some("it is not responding")
+        } else if holder == self.own && !is_this_start() {
+            Some("it restarted and is waiting for quorum")
+        } else {
+            None
+        }
+    }
+
+    fn answers(&self, id: NodeId) -> bool {
+        let alive = |member: &Member| matches!(member.liveness, Liveness::Alive { .. });
+        id == self.own || self.member(id).is_some_and(alive)
+    }
+
+    fn member(&self, id: NodeId) -> Option<&Member> {
+        self.members.iter().find(|member| member.node == id.0)
+    }
+}
+
+/// Nodes known to the cluster or to the replicated state. `answers` are the reports of the
+/// nodes about themselves; `last_log` is the end of the leader's log, as far as this node
+/// knows.
+pub fn nodes(
+    state: &State,
+    reach: &Reach<'_>,
+    answers: &BTreeMap<NodeNumber, PeerStatus>,
+    last_log: u64,
+) -> Vec<api::Node> {
+    let members = reach.members;
+    let numbers: BTreeSet<NodeNumber> = members
+        .iter()
+        .map(|member| member.node)
+        .chain(state.nodes.keys().map(|node| node.0))
+        .collect();
+    let end = answers
+        .values()
+        .map(|status| status.applied)
+        .max()
+        .unwrap_or(0)
+        .max(last_log);
+    numbers
+        .into_iter()
+        .map(|number| {
+            let id = NodeId(number);
+            let member = members.iter().find(|member| member.node == number);
+            let answer = answers.get(&number);
+            let row = state.nodes.get(&id);
+            let address = row.map(|row| row.address.to_string());
+            api::Node {
+                id: id.to_string(),
+                address: address
+                    .or_else(|| member.map(|member| host(&member.address)))
+                    .unwrap_or_default(),
+                state: reach
+                    .state(state, id, answer.map(|one| one.aside))
+                    .to_owned(),
+                role: match member {
+                    Some(member) if member.leader && !reach.cut_off => "leader",
+                    Some(member) if member.role == Role::Voter => "voter",
+                    _ => "learner",
+                }
+                .to_owned(),
+                detail: None,
+                scrubbed_at: answer
+                    .and_then(|status| status.scrubbed_at)
+                    .map(TimeMs::rfc3339),
+                term: answer.map(|status| status.term),
+                applied: answer.map(|status| status.applied),
+                lag: answer.map(|status| end.saturating_sub(status.applied)),
+                calls: count(state.calls_of(id).count()),
+                witness: row.is_some_and(|row| row.witness),
+                usage: answer
+                    .map(|status| status.usage.clone())
+                    .unwrap_or_default(),
+                version: answer.map(|status| status.version.clone()),
+                sip_certificate_ends_at: answer
+                    .and_then(|status| status.sip_certificate_ends)
+                    .map(TimeMs::rfc3339),
+                certificate_ends_at: answer
+                    .and_then(|status| status.certificate_ends)
+                    .map(TimeMs::rfc3339),
+                state_hash: answer.and_then(|status| status.state_hash).map(hex::encode),
+                service_addresses: state
+                    .addresses
+                    .values()
+                    .filter(|row| row.holder == Some(id) && reach.unserved(state, row).is_none())
+                    .map(|row| row.address.to_string())
+                    .collect(),
+            }
+        })
+        .collect()
+}
+
+fn host(address: &str) -> String {
+    address
+        .rsplit_once(':')
+        .map_or(address, |(host, _)| host)
+        .to_owned()
+}
+
+/// The number of nodes in each state, without asking them. `fenced_off` says whether this node is
+/// fenced off.
+pub fn nodes_by_state(
+    state: &State,
+    reach: &Reach<'_>,
+    fenced_off: bool,
+) -> BTreeMap<&'static str, u64> {
+    let mut counts = BTreeMap::from(["up", "suspect", "down", "draining"].map(|word| (word, 0)));
+    for id in state.nodes.keys() {
+        let fenced_off = *id == reach.own && fenced_off;
+        *counts
+            .entry(reach.state(state, *id, Some(fenced_off)))
+            .or_default() += 1;
+    }
+    counts
+}
+
+/// The overview of the cluster.
+pub fn cluster(
+    state: &State,
+    name: &str,
+    id: &str,
+    figures: &ClusterFigures,
+    reach: &Reach<'_>,
+) -> api::Cluster {
+    let leader = figures.leader.filter(|_| !reach.cut_off);
+    let zone = state.sites.values().next().map(|row| &row.site.timezone);
+    api::Cluster {
+        name: name.to_owned(),
+        id: id.to_owned(),
+        leader: leader.map(|leader| NodeId(leader).to_string()),
+        term: figures.term,
+        applied: figures.applied,
+        nodes: count(state.nodes.len()),
+        nodes_up: count(reach.up(state)),
+        feature_level: state.meta.feature_level,
+        country: state
+            .sites
+            .values()
+            .next()
+            .map(|row| row.site.numbering.country.clone())
+            .unwrap_or_default(),
+        timezone: zone.map_or_else(|| "UTC".to_owned(), Clone::clone),
+        backup_at: backups::newest(state).map(TimeMs::rfc3339),
+        key_saved: state.meta.key_saved,
+        // Known to the node, not to the state.
+        continuous_backup: None,
+        recordings_lost: 0,
+        messages_lost: 0,
+        service_addresses: service_addresses(state, reach),
+    }
+}
+
+/// Service addresses in the order of the site.
+fn service_addresses(state: &State, reach: &Reach<'_>) -> Vec<api::ServiceAddress> {
+    let mut rows: Vec<_> = state.addresses.values().collect();
+    rows.sort_by_key(|row| (row.place, row.address));
+    let rows = rows.into_iter().map(|row| {
+        let calls = state.calls.values();
+        let calls = calls.filter(|call| call.address == row.address);
+        let barred = row.barred.iter();
+        let mut refused_by: Vec<String> = barred
+            .map(|(node, why)| format!("{node}: {}", strowger_api::reword(&why.to_string())))
+            .collect();
+        let mut holder = row.holder.map(|node| node.to_string());
+        if let Some(why) = reach.unserved(state, row) {
+            refused_by.extend(holder.take().map(|node| format!("{node}: {why}")));
+        }
+        api::ServiceAddress {
+            address: row.address.to_string(),
+            node: holder,
+            epoch: row.epoch,
+            calls: count(calls.count()),
+            refused_by,
+        }
+    });
+    rows.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Instant;
+
+    use strowger_core::cluster::host::Host;
+
+    use super::*;
+
+    /// Three nodes that the committed state takes to be up; the third holds an address.
+    fn state() -> State {
+        let mut state = State::default();
+        for number in 1..=3 {
+            let row = strowger_core::cluster::address::NodeRow {
+                id: NodeId(number),
+                incarnation: 1,
+                address: [192, 0, 2, 1].into(),
+                version: String::new(),
+                level: 1,
+                up: true,
+                draining: false,
+                since: strowger_core::time::TimeMs(0),
+                diverged: None,
+                witness: false,
+                conditions: Vec::new(),
+                host: Host::default(),
+            };
+            state.nodes.insert(row);
+        }
+        for (last, holder) in [(8, 1), (9, 3)] {
+            let row = AddressRow {
+                address: [192, 0, 2, last].into(),
+                holder: Some(NodeId(holder)),
+                epoch: 1,
+                lost_at: strowger_core::time::TimeMs(0),
+                place: 0,
+                barred: BTreeMap::new(),
+                trouble: None,
+                follows: None,
+            };
+            state.addresses.insert(row);
+        }
+        state
+    }
+
+    #[test]
+    fn others_are_said_to_have_all_addresses_only_if_they_do() {
+        use strowger_core::cluster::host::Bar;
+
+        let mut state = state();
+        let says_so = |state: &State| {
+            let found = crate::view::operations::alarms::findings(state, state.meta.now);
+            found.iter().any(|one| one.what.contains("hold all"))
+        };
+        let mut node = state.nodes[&NodeId(2)].clone();
+        node.up = false;
+        state.nodes.insert(node);
+        assert!(says_so(&state));
+        // No node can have it, so it has not gone down with this one.
+        let mut row = state.addresses[&std::net::IpAddr::from([192, 0, 2, 9])].clone();
+        row.holder = None;
+        row.barred = [1, 2, 3].map(|node| (NodeId(node), Bar::NotHere)).into();
+        state.addresses.insert(row);
+        assert!(!says_so(&state));
+    }
+
+    fn members() -> Vec<Member> {
+        let alive = Liveness::Alive { incarnation: 1 };
+        let silent = Liveness::Suspect {
+            since: Instant::now(),
+        };
+        let member = |(node, liveness)| Member {
+            node,
+            address: String::new(),
+            role: Role::Voter,
+            leader: node == 1,
+            liveness,
+            lag: None,
+        };
+        [(1, alive), (2, alive), (3, silent)].map(member).to_vec()
+    }
+
+    fn reach(members: &[Member], incarnation: u64, cut_off: bool) -> Reach<'_> {
+        Reach {
+            own: NodeId(1),
+            incarnation,
+            members,
+            cut_off,
+        }
+    }
+
+    #[test]
+    fn without_a_majority_nodes_are_up_that_answer() {
+        let (state, members) = (state(), members());
+        let agreed = reach(&members, 1, false);
+        assert_eq!(agreed.up(&state), 3);
+        assert_eq!(nodes_by_state(&state, &agreed, false)["suspect"], 1);
+        let cut_off = reach(&members, 1, true);
+        assert_eq!(cut_off.up(&state), 2);
+        assert_eq!(cut_off.silent(), [NodeId(3)]);
+        assert_eq!(nodes_by_state(&state, &cut_off, false)["down"], 1);
+        let shown = nodes(&state, &cut_off, &BTreeMap::new(), 0);
+        assert!(shown.iter().all(|node| node.role != "leader"));
+    }
+
+    #[test]
+    fn without_a_majority_only_addresses_that_are_served_are_held() {
+        let (state, members) = (state(), members());
+        let held = |reach: Reach<'_>| {
+            let addresses = service_addresses(&state, &reach).into_iter();
+            addresses.map(|one| one.node.is_some()).collect::<Vec<_>>()
+        };
+        assert_eq!(held(reach(&members, 1, false)), [true, true]);
+        assert_eq!(held(reach(&members, 1, true)), [true, false]);
+        assert_eq!(
+            held(reach(&members, 2, true)),
+            [false, false],
+            "a new start"
+        );
+    }
+}

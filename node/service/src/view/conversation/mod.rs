@@ -1,0 +1,156 @@
+//! Conversations in the API, in `why` and in the alarms.
+
+use strowger_api as api;
+use strowger_core::conversation::{Attachment, ConversationRow, Medium, Message, Phase};
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_platform::fault::code;
+
+use super::operations::alarms::Finding;
+
+fn text(value: Option<impl ToString>) -> Option<String> {
+    value.map(|value| value.to_string())
+}
+
+/// One conversation, unmasked.
+pub fn conversation(state: &State, row: &ConversationRow, now: TimeMs) -> api::Conversation {
+    let (visit, closed) = (row.visit(), row.closed());
+    let active_ms = if let Phase::Active(since) = row.phase {
+        now.since(since)
+    } else {
+        0
+    };
+    api::Conversation {
+        id: row.id.to_string(),
+        channel: row.medium().as_str().to_owned(),
+        account: row.account.to_string(),
+        direction: row.direction.as_str().to_owned(),
+        state: row.state().to_owned(),
+        address: row.party.address.clone(),
+        name: row.party.name.clone(),
+        claimed: Some(row.party.claimed.clone()).filter(|claimed| !claimed.is_empty()),
+        subject: row.subject.clone(),
+        queue: row.queue.to_string(),
+        position: state.conversation_position(row),
+        waits_for: text(state.conversation_delay(row)),
+        agent: text(row.holder().or(closed.and(row.agent.as_ref()))),
+        offer_ends_at: visit
+            .and_then(|visit| visit.offers.first())
+            .map(|offer| offer.until.rfc3339()),
+        client: text(row.client.as_ref()),
+        customer: text(row.customer.as_ref()),
+        tier: row.tier.clone(),
+        case: text(row.case),
+        campaign: text(row.campaign.as_ref()),
+        customer_left: row.customer_left,
+        started_at: row.started_at.rfc3339(),
+        updated_at: row.updated_at.rfc3339(),
+        unanswered_at: row.awaits_reply().map(TimeMs::rfc3339),
+        closed_at: closed.map(|(at, _)| at.rfc3339()),
+        close_reason: closed.map(|(_, reason)| reason.as_str().to_owned()),
+        wait_ms: row.wait_ms + visit.map_or(0, |visit| now.since(visit.entered_at)),
+        handle_ms: row.handle_ms + active_ms,
+        first_response_ms: row.first_response_ms,
+        messages: row.messages,
+        outcome: row.outcome.clone(),
+        note: row.note.clone(),
+        score: row.score,
+        revision: row.revision,
+    }
+}
+
+/// One message.
+pub fn message(row: &Message) -> api::ConversationMessage {
+    api::ConversationMessage {
+        interaction: row.id.conversation.to_string(),
+        seq: row.id.seq,
+        at: row.at.rfc3339(),
+        sender: row.sender.as_str().to_owned(),
+        author: text(row.sender.author()),
+        text: row.content.text.clone(),
+        html: row.content.html.clone(),
+        headers: row.content.headers.clone(),
+        attachments: row.content.attachments.iter().map(attachment).collect(),
+        status: row.status.as_str().to_owned(),
+        error: row.error.clone(),
+    }
+}
+
+/// One attachment.
+pub fn attachment(file: &Attachment) -> api::MessageAttachment {
+    api::MessageAttachment {
+        id: file.id.to_string(),
+        name: file.name.clone(),
+        media_type: file.media_type.clone(),
+        bytes: file.bytes,
+    }
+}
+
+/// The routing state of a conversation, in a sentence.
+pub fn sentence(one: &api::Conversation) -> String {
+    let (queue, wait_s, agent) = (
+        &one.queue,
+        one.wait_ms / 1_000,
+        one.agent.as_deref().unwrap_or("nobody"),
+    );
+    let reason = match one.waits_for.as_deref() {
+        Some("closed_hours") => "it is outside business hours",
+        Some("no_queue") => "its queue is not in the site configuration",
+        Some("kept") => "it is reserved for the customer's agent",
+        Some("missed") => "the available agents have missed or declined it",
+        Some("skills") => "no available agent has the required skills",
+        Some("nobody_at_work") => "no agent is at work on this channel",
+        _ => "all agents are busy or at capacity",
+    };
+    let state = match (one.state.as_str(), &one.close_reason) {
+        (_, Some(reason)) => {
+            format!("was closed ({reason}) after a wait of {wait_s} s, handled by {agent}")
+        }
+        ("deferred", _) => format!("is deferred: {reason}"),
+        ("waiting", _) => format!("has waited {wait_s} s in {queue}: {reason}"),
+        ("offered", _) => format!("is offered to {agent} after {wait_s} s in {queue}"),
+        _ => format!("is handled by {agent} after {wait_s} s in {queue}"),
+    };
+    format!("The conversation on {} {state}.", one.account)
+}
+
+pub(super) fn findings(state: &State) -> Vec<Finding> {
+    let mut found = Vec::new();
+    for row in state.accounts.values() {
+        let account = row.id.as_str();
+        if row.problems > 0 {
+            let what = format!(
+                "{account} has messages that were set aside or may not have been delivered: {}",
+                row.problems
+            );
+            found.push(
+                Finding::new(
+                    code::MESSAGE_PROBLEMS,
+                    account,
+                    what,
+                    "list them with `strowger interaction problems`, then retry or dismiss them",
+                )
+                .warning(),
+            );
+        }
+        let open = state.open_conversations(&row.tenant, &row.id);
+        let is_removed =
+            row.id.medium() != Medium::Fax && state.account_spec(&row.tenant, &row.id).is_none();
+        if is_removed && (row.outbox > 0 || open > 0) {
+            let what = format!(
+                "{account} was removed with work left (open conversations: {open}, unsent messages: {})",
+                row.outbox
+            );
+            found.push(
+                Finding::new(
+                    code::ACCOUNT_REMOVED,
+                    account,
+                    what,
+                    "restore the account, or close or delete its conversations",
+                )
+                .warning(),
+            );
+        }
+    }
+    found
+}

@@ -1,0 +1,184 @@
+//! People who are being erased: how far that has come, and the backups in which they still are.
+
+use strowger_api as api;
+use strowger_core::cluster::host::KeptBackup;
+use strowger_core::crm::ErasureRow;
+use strowger_core::ids::NodeId;
+use strowger_core::limits::DAY_MS;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_platform::fault::code;
+
+use crate::limits;
+use crate::view::operations::alarms::Finding;
+
+/// An erasure as everybody may see it who may know of it.
+pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
+    let nodes = state.nodes.values().filter(|_| row.confirmed_at.is_none());
+    let nodes = nodes.map(|node| api::ErasureNode {
+        node: node.id.to_string(),
+        clean: row.index > 0 && node.host.wiped >= row.index,
+        down_since_at: (!node.up).then(|| node.since.rfc3339()),
+    });
+    let word = match (row.confirmed_at, row.gone_at) {
+        (Some(_), _) => "confirmed",
+        (None, Some(_)) => "gone",
+        (None, None) if state.is_busy_with(row) => "waits",
+        (None, None) => "goes_on",
+    };
+    let backups = backups(state, row).into_iter();
+    api::Erasure {
+        id: row.id.to_string(),
+        asked_at: row.asked_at.rfc3339(),
+        by: row.by.clone(),
+        state: word.to_owned(),
+        gone_at: row.gone_at.map(TimeMs::rfc3339),
+        confirmed_at: row.confirmed_at.map(TimeMs::rfc3339),
+        calls: row.counts.calls,
+        recordings: row.counts.recordings,
+        messages: row.counts.messages,
+        held: row.held.iter().map(ToString::to_string).collect(),
+        nodes: nodes.collect(),
+        backups: backups
+            .map(|(node, backup)| api::ErasureBackup {
+                node: node.to_string(),
+                place: backup.place.clone(),
+                taken_at: backup.at.rfc3339(),
+                gone_at: gone_at(backup).map(TimeMs::rfc3339),
+            })
+            .collect(),
+        elsewhere: Vec::new(),
+    }
+}
+
+/// The backups that were taken before the person was gone, oldest first.
+fn backups<'s>(state: &'s State, row: &ErasureRow) -> Vec<(NodeId, &'s KeptBackup)> {
+    let all = state.nodes.values().flat_map(|node| {
+        let kept = node.host.backups.kept.iter();
+        kept.map(move |backup| (node.id, backup))
+    });
+    let is_older = |backup: &KeptBackup| row.gone_at.is_none_or(|gone| backup.at <= gone);
+    let mut old: Vec<_> = all.filter(|(_, backup)| is_older(backup)).collect();
+    old.sort_by_key(|(_, backup)| backup.at);
+    old
+}
+
+/// When newer backups will have taken the place of this one: one is taken each night.
+fn gone_at(backup: &KeptBackup) -> Option<TimeMs> {
+    let days = Some(u64::from(backup.keep)).filter(|days| *days > 0);
+    days.map(|days| backup.at.plus(days * DAY_MS))
+}
+
+/// An alarm for each node that still has data of people who were erased a day ago.
+pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
+    let overdue = |row: &&ErasureRow| {
+        let gone_at = row.gone_at;
+        gone_at.is_some_and(|gone| now.since(gone) > limits::WIPE_OVERDUE_MS)
+    };
+    let overdue: Vec<&ErasureRow> = state.erasures.values().filter(overdue).collect();
+    let late = state.nodes.values().filter_map(|node| {
+        let left = overdue.iter().filter(|row| row.index > node.host.wiped);
+        let left: Vec<&&ErasureRow> = left.collect();
+        let since = left.iter().filter_map(|row| row.gone_at).min()?;
+        let (id, count) = (node.id, left.len());
+        let what = match count {
+            1 => format!("erasure of 1 person is still pending on the disk of {id}"),
+            _ => format!("erasure of {count} people is still pending on the disk of {id}"),
+        };
+        let next = match node.up {
+            true => "check its log; it retries every minute",
+            false => "start the node, or remove it and delete its data directory",
+        };
+        let finding = Finding::new(code::ERASURE_LATE, id, what, next);
+        Some(finding.since(since.plus(limits::WIPE_OVERDUE_MS)).warning())
+    });
+    late.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::cluster::address::NodeRow;
+    use strowger_core::cluster::host::{Backups, Host};
+    use strowger_core::crm::erasure::ErasedCounts;
+    use strowger_core::ids::ErasureId;
+
+    use super::*;
+
+    /// Somebody was erased at noon of the first day. The first node is clean; the second one is down.
+    fn state() -> (State, ErasureRow) {
+        let mut state = State::default();
+        let backup = |at, keep| KeptBackup {
+            at: TimeMs(at),
+            place: format!("/backups/{at}"),
+            keep,
+        };
+        let kept = vec![backup(1, 0), backup(2, 14), backup(DAY_MS, 14)];
+        for (number, wiped, kept) in [(1, 7, kept), (2, 0, Vec::new())] {
+            state.nodes.insert(NodeRow {
+                id: NodeId(number),
+                incarnation: 1,
+                address: [192, 0, 2, 1].into(),
+                version: String::new(),
+                level: 1,
+                up: number == 1,
+                draining: false,
+                since: TimeMs(5),
+                diverged: None,
+                witness: false,
+                conditions: Vec::new(),
+                host: Host {
+                    wiped,
+                    backups: Backups {
+                        kept,
+                        ..Backups::default()
+                    },
+                    ..Host::default()
+                },
+            });
+        }
+        let row = ErasureRow {
+            id: ErasureId(1),
+            tenant: "t".into(),
+            asked_at: TimeMs(3),
+            by: "admin".to_owned(),
+            marks: Vec::new(),
+            person: None,
+            is_card_gone: true,
+            searched: None,
+            counts: ErasedCounts::default(),
+            held: Vec::new(),
+            gone_at: Some(TimeMs(DAY_MS / 2)),
+            index: 7,
+            confirmed_at: None,
+        };
+        state.erasures.insert(row.clone());
+        (state, row)
+    }
+
+    #[test]
+    fn older_backups_and_a_node_that_is_down_are_told() {
+        let (state, row) = state();
+        let shown = erasure(&state, &row);
+        assert_eq!(shown.state, "gone");
+        let clean: Vec<_> = shown.nodes.iter().map(|node| node.clean).collect();
+        assert_eq!(clean, [true, false]);
+        assert_eq!(shown.nodes[1].down_since_at, Some(TimeMs(5).rfc3339()));
+        let ends: Vec<_> = shown
+            .backups
+            .iter()
+            .map(|one| one.gone_at.clone())
+            .collect();
+        let later = TimeMs(2 + 14 * DAY_MS).rfc3339();
+        assert_eq!(ends, [None, Some(later)], "one is by hand, one is newer");
+    }
+
+    #[test]
+    fn node_that_keeps_the_data_for_a_day_raises_an_alarm() {
+        let (state, _) = state();
+        let found = |at: u64| findings(&state, TimeMs(at));
+        assert!(found(DAY_MS).is_empty());
+        let late = found(2 * DAY_MS);
+        let about: Vec<&str> = late.iter().map(|one| one.about.as_str()).collect();
+        assert_eq!(about, ["node_2"]);
+    }
+}

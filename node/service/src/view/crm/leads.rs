@@ -1,0 +1,179 @@
+//! The lead about which a call is, as the screen of an agent shows it, those with which the agent is to go on, and the
+//! products to choose for one.
+
+use strowger_api as api;
+use strowger_core::crm::lead::{self, lead_in, leads_due};
+use strowger_core::crm::record::{read_record, records_of_kind};
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::crm::{FieldForm, Record};
+use strowger_core::ids::{AgentId, CallId, ClientName, CustomerId, KindName, RecordId};
+use strowger_core::ports::RowsRead;
+use strowger_core::site::Site;
+use strowger_core::time::TimeMs;
+use strowger_platform::masking::HIDDEN;
+
+use crate::limits;
+use crate::view::desktop::current_customer::is_known;
+
+/// The form that a field of leads has in the site.
+fn form<'s>(site: &'s Site, name: &str) -> Option<&'s FieldForm> {
+    let field = site.kind(&lead::kind())?.field(name)?;
+    Some(&field.form)
+}
+
+/// The kind of record that leads name as their product; `None` if they have a text there.
+fn product_kind(site: &Site) -> Option<&KindName> {
+    match form(site, "product") {
+        Some(FieldForm::Link(kind)) => Some(kind),
+        _ => None,
+    }
+}
+
+/// The product with this id, as people call it.
+fn product(rows: &dyn RowsRead, site: &Site, id: String) -> api::DeskProduct {
+    let name = product_kind(site)
+        .and_then(|kind| called(rows, site, kind, &RecordId::from(id.as_str())))
+        .unwrap_or_else(|| id.clone());
+    api::DeskProduct { id, name }
+}
+
+/// Puts on a desk with a call the lead that the talk is about, and the words to choose for one. The call `began` then.
+pub(crate) fn put_on_desk(
+    rows: &dyn RowsRead,
+    desk: &mut api::Desk,
+    site: &Site,
+    customer: Option<&CustomerId>,
+    (began, now): (TimeMs, TimeMs),
+) {
+    let Some(call) = &mut desk.call else {
+        return;
+    };
+    let client = call.client.as_ref();
+    let client = client.map(|client| ClientName::from(client.name.as_str()));
+    let Ok(id) = call.id.parse::<CallId>() else {
+        return;
+    };
+    let interests = match form(site, "interest") {
+        Some(FieldForm::Choice(words)) => words.clone(),
+        _ => Vec::new(),
+    };
+    let talk = (id, customer, client.as_ref());
+    let known = lead_in(rows, site, talk, (began, now));
+    let mut texts = known.map(|lead| lead.content.fields).unwrap_or_default();
+    call.lead = Some(api::DeskLead {
+        interests,
+        interest: texts.remove("interest"),
+        product: texts.remove("product").map(|id| product(rows, site, id)),
+        note: texts.remove("note"),
+        next: texts.remove(lead::NEXT),
+        owner: texts.remove(lead::OWNER),
+    });
+    desk.can.push("lead".to_owned());
+}
+
+/// Puts the leads on a desk with which the agent is to go on now.
+pub(crate) fn put_due(
+    rows: &dyn RowsRead,
+    desk: &mut api::Desk,
+    site: &Site,
+    (agent, now): (&AgentId, TimeMs),
+) {
+    let due = leads_due(rows, site, agent, (now, limits::DESK_LEADS));
+    let shown = due.into_iter().map(|lead| {
+        let content = lead.content;
+        let (mut texts, customer) = (content.fields, content.customer.as_ref());
+        let known = customer.and_then(|id| read_customer(rows, &site.tenant, id));
+        let name = known.and_then(|known| {
+            let profile = known.profile;
+            let number = profile.numbers.first().map(ToString::to_string);
+            Some(profile.name)
+                .filter(|name| !name.is_empty())
+                .or(number)
+        });
+        api::DueLead {
+            id: content.id.to_string(),
+            customer: customer.map(ToString::to_string),
+            name,
+            interest: texts.remove("interest"),
+            product: texts
+                .remove("product")
+                .map(|id| product(rows, site, id).name),
+            note: texts.remove("note"),
+            next: texts.remove(lead::NEXT).unwrap_or_default(),
+        }
+    });
+    desk.leads = shown.collect();
+    // As for cases, the phone of the agent calls.
+    if !desk.leads.is_empty() && desk.can.iter().any(|word| word == "case_call") {
+        desk.can.push("lead_call".to_owned());
+    }
+}
+
+/// Takes away what people have written about leads, for somebody who is not to see names.
+pub(crate) fn hide(desk: &mut api::Desk) {
+    let own = desk.call.iter_mut().filter_map(|call| call.lead.as_mut());
+    let own = own.filter_map(|lead| lead.note.as_mut());
+    let due = desk.leads.iter_mut();
+    let due = due.flat_map(|lead| [&mut lead.name, &mut lead.note]);
+    for text in own.chain(due.flatten()) {
+        HIDDEN.clone_into(text);
+    }
+}
+
+/// The name by which people know a record: the first of its fields that is filled in.
+pub(crate) fn called(
+    rows: &dyn RowsRead,
+    site: &Site,
+    kind: &KindName,
+    id: &RecordId,
+) -> Option<String> {
+    name_of(site, &read_record(rows, &site.tenant, kind, id)?).cloned()
+}
+
+fn name_of<'r>(site: &Site, record: &'r Record) -> Option<&'r String> {
+    let fields = &site.kind(&record.content.kind)?.fields;
+    let mut texts = fields
+        .iter()
+        .filter_map(|field| record.content.fields.get(&field.name));
+    texts.find(|text| !text.is_empty())
+}
+
+/// Products in which all these words stand, in the order of their ids. Those of another client company than the one for
+/// which a call is answered are left out.
+pub fn products(
+    rows: &dyn RowsRead,
+    site: &Site,
+    (words, client): (&str, Option<&ClientName>),
+    most: usize,
+) -> Vec<api::DeskProduct> {
+    let words = words.to_lowercase();
+    let words: Vec<&str> = words.split_whitespace().collect();
+    let is_meant = |record: &Record| {
+        let content = &record.content;
+        let texts = content.fields.values().map(String::as_str);
+        let texts: Vec<&str> = texts.chain([content.id.as_str()]).collect();
+        let text = texts.join("\n").to_lowercase();
+        is_known(content.client.as_ref(), client) && words.iter().all(|word| text.contains(word))
+    };
+    let Some(kind) = product_kind(site) else {
+        return Vec::new();
+    };
+    let (mut found, mut looked, mut after) = (Vec::new(), 0, None);
+    while found.len() < most && looked < limits::PRODUCTS_LOOKED {
+        let page = limits::PAGE_DEFAULT;
+        let records = records_of_kind(rows, &site.tenant, kind, after.as_ref(), page);
+        let meant = records.iter().filter(|record| is_meant(record));
+        found.extend(meant.map(|record| {
+            let id = record.content.id.to_string();
+            let name = name_of(site, record).unwrap_or(&id).clone();
+            api::DeskProduct { id, name }
+        }));
+        looked += records.len();
+        after = records.last().map(|last| last.content.id.clone());
+        if records.len() < page {
+            break;
+        }
+    }
+    found.truncate(most);
+    found
+}

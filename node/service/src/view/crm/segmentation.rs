@@ -1,0 +1,213 @@
+//! Standings, segments and values of customers as the interface shows them.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use strowger_api as api;
+use strowger_core::crm::segmentation::{SortingRow, StandingCounts, Thresholds};
+use strowger_core::crm::{Customer, FieldForm, FieldSpec};
+use strowger_core::ids::ClientName;
+use strowger_core::site::{SegmentSpec, Site};
+use strowger_core::time::TimeMs;
+
+/// The standing of a customer. Segments and values that have left the site are not shown.
+pub fn standing(site: &Site, row: &Customer) -> api::CustomerStanding {
+    let standing = &row.standing;
+    let missing = standing.missing.iter().map(|name| key_field(site, name));
+    let unconfirmed = standing.unconfirmed.iter().map(|name| api::MissingField {
+        value: Some(row.profile.text_of(name)),
+        ..key_field(site, name)
+    });
+    let segments = site.standing.segments.iter();
+    let segments = segments.filter(|one| standing.segments.contains(&one.name));
+    let values = site.values().into_iter().filter_map(|spec| {
+        Some(api::GivenValue {
+            name: spec.name.clone(),
+            title: spec.title.clone(),
+            value: standing.values.get(&spec.name)?.shown(),
+        })
+    });
+    api::CustomerStanding {
+        effective: standing.is_effective(),
+        missing: missing.collect(),
+        unconfirmed: unconfirmed.collect(),
+        segments: segments
+            .map(|one| api::SegmentName {
+                name: one.name.clone(),
+                title: one.title.clone(),
+            })
+            .collect(),
+        values: values.collect(),
+        tier: row.tier().map(str::to_owned),
+        offer: offer(site, standing.strategy.as_deref()),
+        answered: row.offered.as_ref().map(|offered| api::AnsweredOffer {
+            segment: offered.segment.clone(),
+            result: offered.result.as_str().to_owned(),
+            at: offered.at.rfc3339(),
+        }),
+    }
+}
+
+fn field<'s>(site: &'s Site, name: &str) -> Option<&'s FieldSpec> {
+    let mut fields = site.records.customer_fields.iter();
+    fields.find(|field| field.name == name)
+}
+
+/// The title of a field of customers, or else its name.
+fn title(site: &Site, name: &str) -> String {
+    let title = field(site, name).map(|field| &field.title);
+    let title = title.filter(|title| !title.is_empty());
+    title.cloned().unwrap_or_else(|| name.to_owned())
+}
+
+fn key_field(site: &Site, name: &str) -> api::MissingField {
+    api::MissingField {
+        name: name.to_owned(),
+        title: title(site, name),
+        ask: field(site, name)
+            .map(|field| field.ask.clone())
+            .unwrap_or_default(),
+        choices: match field(site, name).map(|field| &field.form) {
+            Some(FieldForm::Choice(words)) => words.clone(),
+            Some(FieldForm::Yes) => ["yes", "no"].map(str::to_owned).to_vec(),
+            _ => Vec::new(),
+        },
+        value: None,
+    }
+}
+
+/// The standing of a caller of whom only the number is known: with the name, a customer is made.
+pub(crate) fn of_unknown_caller(site: &Site) -> api::CustomerStanding {
+    let mut name = key_field(site, "name");
+    if name.ask.is_empty() {
+        // As with statements, the country says in which language people read.
+        let is_chinese = site.numbering.country == "86";
+        let ask = match is_chinese {
+            true => "请问您怎么称呼？",
+            false => "May I have your name?",
+        };
+        ask.clone_into(&mut name.ask);
+    }
+    api::CustomerStanding {
+        missing: vec![name],
+        ..api::CustomerStanding::default()
+    }
+}
+
+/// The offer of a segment.
+pub(crate) fn offer(site: &Site, segment: Option<&str>) -> Option<api::CustomerOffer> {
+    let spec = site.segment(segment?)?;
+    (!spec.offer.is_empty()).then(|| api::CustomerOffer {
+        segment: spec.name.clone(),
+        text: spec.offer.clone(),
+        script: spec.guide.clone(),
+    })
+}
+
+/// A count; the sums of the exchange are never below zero.
+fn number(count: i64) -> u64 {
+    u64::try_from(count).unwrap_or(0)
+}
+
+/// The segments and values of a site, with the numbers of its customers and the last look at all of them.
+pub fn customer_segments(
+    site: &Site,
+    counts: &StandingCounts,
+    sorting: Option<&SortingRow>,
+) -> api::CustomerSegments {
+    let none = Thresholds::new();
+    let thresholds = sorting.map_or(&none, |row| &row.thresholds);
+    let segments = site.standing.segments.iter();
+    let values = site.values().into_iter().map(|spec| api::CustomerValue {
+        name: spec.name.clone(),
+        title: spec.title.clone(),
+        formula: spec.formula.text().to_owned(),
+        example: spec.example.clone(),
+    });
+    api::CustomerSegments {
+        segments: segments
+            .map(|one| segment(one, counts, thresholds))
+            .collect(),
+        values: values.collect(),
+        sorting: sorting.map(last_sorting),
+        customers: number(counts.customers),
+    }
+}
+
+fn segment(
+    spec: &SegmentSpec,
+    counts: &StandingCounts,
+    thresholds: &Thresholds,
+) -> api::CustomerSegment {
+    let SegmentSpec {
+        name,
+        title,
+        when,
+        top_percent,
+        by,
+        tier,
+        offer,
+        guide,
+    } = spec;
+    let text = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
+    let own = |all: &BTreeMap<String, i64>| all.get(name).map_or(0, |count| number(*count));
+    let least = thresholds.get(name).filter(|_| top_percent.is_some());
+    api::CustomerSegment {
+        name: name.clone(),
+        title: title.clone(),
+        when: when.as_ref().map(|when| when.text().to_owned()),
+        top_percent: *top_percent,
+        by: text(by),
+        least: least.map(|known| known.least.to_string()),
+        tier: tier.clone(),
+        offer: text(offer),
+        script: guide.clone(),
+        customers: own(&counts.segments),
+        taken: own(&counts.taken),
+        declined: own(&counts.declined),
+    }
+}
+
+fn last_sorting(row: &SortingRow) -> api::Sorting {
+    let state = match row.ended_at {
+        Some(_) => "ended",
+        None => "running",
+    };
+    api::Sorting {
+        state: state.to_owned(),
+        looked: row.looked,
+        changed: row.changed,
+        began_at: row.began_at.rfc3339(),
+        ended_at: row.ended_at.map(TimeMs::rfc3339),
+    }
+}
+
+/// The steps from a name to a sale, of all customers or those of a client company.
+pub fn customer_steps(
+    site: &Site,
+    client: Option<&ClientName>,
+    counts: &StandingCounts,
+) -> api::CustomerSteps {
+    let by_field = |counts: &BTreeMap<String, i64>| {
+        let fields = counts.iter().map(|(name, count)| api::MissingCount {
+            name: name.clone(),
+            title: title(site, name),
+            customers: number(*count),
+        });
+        let mut fields: Vec<api::MissingCount> = fields.collect();
+        fields.sort_by_key(|one| Reverse(one.customers));
+        fields
+    };
+    api::CustomerSteps {
+        client: client.map(ToString::to_string),
+        customers: number(counts.customers),
+        effective: number(counts.effective),
+        missing: by_field(&counts.missing),
+        unconfirmed: by_field(&counts.unconfirmed),
+        in_segments: number(counts.in_segments),
+        valued: number(counts.valued),
+        with_offer: number(counts.with_offer),
+        taken: number(counts.taken.values().sum()),
+        declined: number(counts.declined.values().sum()),
+    }
+}

@@ -1,0 +1,44 @@
+//! Scripts for agents, and the ways that talks took through them.
+
+use strowger_api as api;
+use strowger_core::desktop::notes::{GuideWay, Summary};
+use strowger_core::ids::AgentId;
+use strowger_core::site::{GuideStep, Site};
+
+/// A script of the site.
+pub(crate) fn script(site: &Site, name: &str) -> Option<api::DeskScript> {
+    let steps = site.workplace.guides.get(name)?.steps.iter();
+    let step = |step: &GuideStep| api::DeskStep {
+        id: step.id.clone(),
+        say: step.say.clone(),
+        choices: step
+            .choices
+            .iter()
+            .map(|choice| api::DeskChoice {
+                label: choice.label.clone(),
+                go: choice.go.clone(),
+            })
+            .collect(),
+    };
+    Some(api::DeskScript {
+        name: name.to_owned(),
+        steps: steps.map(step).collect(),
+    })
+}
+
+/// The ways through scripts in the talks of these agents.
+pub(crate) fn ways(
+    summary: &Summary,
+    is_wanted: impl Fn(Option<&AgentId>) -> bool,
+) -> Vec<api::GivenScript> {
+    let ways = summary.guides.iter();
+    let ways = ways.filter(|way| is_wanted(way.agent.as_ref()));
+    let way = |way: &GuideWay| api::GivenScript {
+        script: way.guide.clone(),
+        answers: way.answers.clone(),
+        agent: way.agent.as_ref().map(ToString::to_string),
+        by: way.by.clone(),
+        at: way.at.rfc3339(),
+    };
+    ways.map(way).collect()
+}

@@ -1,0 +1,70 @@
+//! The card of the customer on the screen of an agent.
+
+use strowger_api as api;
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::crm::{Customer, Interaction, keys};
+use strowger_core::ids::CustomerId;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::Site;
+use strowger_core::state::decode_row;
+
+use crate::limits;
+
+/// The customer's card; `None` if the number belongs to nobody known. `same` are the customers with this number.
+pub(crate) fn card(
+    rows: &dyn RowsRead,
+    site: &Site,
+    customer: Option<&CustomerId>,
+    same: &[Customer],
+) -> Option<api::DeskCard> {
+    let tenant = &site.tenant;
+    let customer = customer.and_then(|id| read_customer(rows, tenant, id));
+    let candidates = same.iter().filter(|_| same.len() > 1);
+    let candidates: Vec<api::DeskCandidate> = candidates
+        .map(|one| api::DeskCandidate {
+            id: one.profile.id.to_string(),
+            name: one.profile.name.clone(),
+            tier: one.tier().map(str::to_owned),
+        })
+        .collect();
+    if customer.is_none() && candidates.is_empty() {
+        return None;
+    }
+    let timeline = customer
+        .as_ref()
+        .map(|one| keys::timeline(tenant, &one.profile.id));
+    let contacts = timeline
+        .map(|timeline| rows.scan(Table::Interaction, &timeline, None, limits::DESK_CONTACTS));
+    let contacts = contacts.into_iter().flatten();
+    let contacts = contacts.filter_map(|(_, row)| Some(contact(decode_row(&row)?)));
+    Some(api::DeskCard {
+        contacts: contacts.collect(),
+        owner: customer
+            .as_ref()
+            .and_then(|one| one.profile.owner.as_ref().map(ToString::to_string)),
+        standing: customer
+            .as_ref()
+            .map(|one| crate::view::crm::standing(site, one))
+            .unwrap_or_default(),
+        customer: customer.as_ref().map(crate::view::crm::customer),
+        candidates,
+        cases: Vec::new(),
+        records: Vec::new(),
+    })
+}
+
+fn contact(row: Interaction) -> api::DeskContact {
+    api::DeskContact {
+        at: row.at.rfc3339(),
+        queue: row.queue.map(|queue| queue.to_string()),
+        agent: row.agent.map(|agent| agent.to_string()),
+        outcome: row.outcome,
+        channel: row.channel.as_str().to_owned(),
+        campaign: row.campaign.map(|campaign| campaign.to_string()),
+        disposition: row.disposition.as_str().to_owned(),
+        talk_ms: row.talk_ms,
+        waited_ms: Some(row.wait_ms).filter(|waited| *waited > 0),
+        note: Some(row.note).filter(|note| !note.is_empty()),
+        script: Some(row.guides).filter(|ways| !ways.is_empty()),
+    }
+}

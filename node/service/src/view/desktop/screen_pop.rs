@@ -1,0 +1,139 @@
+//! The screen pop of a digital conversation, with the agent's choices of outcome, case type and transfer target.
+
+use strowger_api as api;
+use strowger_core::conversation::ConversationRow;
+use strowger_core::crm::case::{CaseList, read_case};
+use strowger_core::crm::merge::present_id;
+use strowger_core::ids::CustomerId;
+use strowger_core::ports::RowsRead;
+use strowger_core::site::{OutcomeRule, Site};
+use strowger_core::state::State;
+use strowger_platform::masking::Mask;
+use strowger_site::record_kind::kind;
+use strowger_site::screen_pop_url;
+
+use super::card::card;
+use super::records_of_customer;
+use crate::desktop::colleagues;
+use crate::view::acd::agent_name;
+use crate::view::count;
+use crate::view::crm::cases::{listed_case, open_cases};
+
+/// The queues that may serve the conversation's client, and their signed-in agents who handle its channel.
+pub fn targets(state: &State, site: &Site, row: &ConversationRow) -> Vec<api::DeskDestination> {
+    let queues = site.queues.keys().filter(|queue| {
+        site.client_of_queue(queue)
+            .is_none_or(|own| Some(own) == row.client.as_ref())
+    });
+    let queues: Vec<_> = queues.collect();
+    let agents = state.agents.values().filter(|agent| {
+        let spec = site.agents.get(&agent.id);
+        agent.signed_in
+            && row.holder() != Some(&agent.id)
+            && spec.is_some_and(|spec| spec.capacity_for(row.medium()) > 0)
+            && agent.queues(spec).any(|queue| queues.contains(&queue))
+    });
+    let agents = agents.map(|agent| api::DeskDestination {
+        kind: "agent".to_owned(),
+        name: agent_name(site, &agent.id).unwrap_or_else(|| agent.id.to_string()),
+        to: agent.id.to_string(),
+        presence: Some(
+            match site.agents.get(&agent.id) {
+                _ if agent.paused.is_some() || agent.inbox.away => "paused",
+                Some(spec) if agent.inbox.load(row.medium()) >= spec.capacity_for(row.medium()) => {
+                    "full"
+                }
+                _ if state.call_at(agent).is_some() => "talking",
+                _ => "ready",
+            }
+            .to_owned(),
+        ),
+        ..api::DeskDestination::default()
+    });
+    let entries = queues.iter().map(|&name| api::DeskDestination {
+        kind: "queue".to_owned(),
+        name: name.to_string(),
+        to: name.to_string(),
+        waiting: Some(count(state.conversations_waiting(
+            &(site.tenant.clone(), name.clone()),
+            row.medium(),
+        ))),
+        ..api::DeskDestination::default()
+    });
+    entries.chain(agents).collect()
+}
+
+/// Everything but the transfer targets.
+pub fn screen_pop(
+    rows: &dyn RowsRead,
+    site: &Site,
+    row: &ConversationRow,
+    mask: &Mask,
+) -> api::DeskInteraction {
+    let (tenant, client) = (&site.tenant, row.client.as_ref());
+    let customer = row.customer.clone().map(|id| present_id(rows, tenant, id));
+    let case = row.case.and_then(|id| read_case(rows, tenant, id));
+    // A desk without a call, so that the same masking applies.
+    let mut desk = api::Desk {
+        card: card(rows, site, customer.as_ref(), &[]),
+        cases: case
+            .iter()
+            .map(|case| listed_case(rows, site, case))
+            .collect(),
+        ..api::Desk::default()
+    };
+    if let Some((card, customer)) = desk.card.as_mut().zip(customer.as_ref()) {
+        card.cases = open_cases(rows, site, CaseList::Customer(customer.clone()), client);
+        card.records = records_of_customer(rows, site, customer, client);
+    }
+    if mask.hides_names() {
+        super::hide_names(&mut desk, site, mask);
+    }
+    let mut agent_names = colleagues::names(site, &desk);
+    agent_names.extend(
+        row.agents
+            .iter()
+            .filter_map(|id| Some((id.to_string(), agent_name(site, id)?))),
+    );
+    let kinds = site.case_kinds().into_iter();
+    api::DeskInteraction {
+        card: desk.card,
+        case: desk.cases.pop(),
+        client: super::client(site, client),
+        pop: pop_url(site, row, customer.as_ref(), mask),
+        case_kinds: kinds
+            .map(|(name, spec)| kind(name.as_str(), &spec.title, &spec.fields))
+            .collect(),
+        outcomes: site
+            .outcomes_for(site.client_of_queue(&row.queue))
+            .cloned()
+            .collect(),
+        outcome_required: site
+            .queues
+            .get(&row.queue)
+            .is_some_and(|queue| queue.outcome == OutcomeRule::Forced),
+        targets: Vec::new(),
+        agent_names,
+    }
+}
+
+fn pop_url(
+    site: &Site,
+    row: &ConversationRow,
+    customer: Option<&CustomerId>,
+    mask: &Mask,
+) -> Option<String> {
+    let template = site.queues.get(&row.queue)?.pop.as_ref()?;
+    let crm = site
+        .crm_of(Some(&row.queue), row.client.as_ref())
+        .map(|(name, _)| name);
+    let address = &row.party.address;
+    Some(screen_pop_url::filled(template, |name| match name {
+        "number" if address.starts_with('+') => Some(mask.text(address).into_owned()),
+        "call" => Some(row.id.to_string()),
+        "queue" => Some(row.queue.to_string()),
+        "agent" => row.holder().map(ToString::to_string),
+        "customer" => site.id_there(crm, customer?).map(str::to_owned),
+        _ => None,
+    }))
+}

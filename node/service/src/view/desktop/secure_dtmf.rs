@@ -1,0 +1,65 @@
+//! Secret digits for which agents ask in a talk: those of the site, and whether they were right.
+
+use strowger_api as api;
+use strowger_core::call::{CallRow, LegRow};
+use strowger_core::desktop::notes::{GivenSecret, Summary};
+use strowger_core::site::Site;
+use strowger_core::state::State;
+
+/// The results in a call.
+pub(crate) fn given(summary: &Summary) -> Vec<api::GivenSecret> {
+    let one = |one: &GivenSecret| api::GivenSecret {
+        secret: one.secret.clone(),
+        outcome: one.outcome.as_str().to_owned(),
+        agent: one.agent.as_ref().map(ToString::to_string),
+        at: Some(one.at.rfc3339()),
+    };
+    summary.secrets.iter().map(one).collect()
+}
+
+/// The name of secret digits that people read.
+fn title_of(site: &Site, name: &str) -> String {
+    let spec = site.workplace.secrets.get(name);
+    let title = spec.map(|spec| spec.title.clone());
+    let title = title.filter(|title| !title.is_empty());
+    title.unwrap_or_else(|| name.to_owned())
+}
+
+/// Puts on a desk for which secret digits the agent can ask now. While the other party types, the agent can take the
+/// question back.
+pub(crate) fn put_on_desk(
+    desk: &mut api::Desk,
+    (state, site): (&State, &Site),
+    own: Option<(&CallRow, &LegRow)>,
+) {
+    let Some((call, leg)) = own else {
+        return;
+    };
+    if call.awaits_secret() == Some(leg.id) {
+        desk.can.push("call_reconnect".to_owned());
+        if let Some(shown) = &mut desk.call {
+            "consulting".clone_into(&mut shown.state);
+            let typed = call.secret_typed().map(|name| api::GivenSecret {
+                secret: title_of(site, name),
+                outcome: "asked".to_owned(),
+                ..api::GivenSecret::default()
+            });
+            if typed.is_some() {
+                // The record has this question already, as one without a result.
+                shown.secrets.pop();
+            }
+            shown.secrets.extend(typed);
+        }
+        return;
+    }
+    let secrets = &site.workplace.secrets;
+    if secrets.is_empty() || !state.may_ask_for_secret(call, leg.id) {
+        return;
+    }
+    let secrets = secrets.keys().map(|name| api::DeskSecret {
+        name: name.clone(),
+        title: title_of(site, name),
+    });
+    desk.secrets = secrets.collect();
+    desk.can.push("call_secret".to_owned());
+}

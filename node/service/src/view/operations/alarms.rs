@@ -1,0 +1,671 @@
+//! Finds faults of the exchange in the committed state. Each finding names its cause, and
+//! findings with the same cause become one alarm.
+//!
+//! Pure functions, like the rest of [`crate::view`]. Faults that only this node knows (of its
+//! store, the cluster's leader) are added by the interface.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use strowger_api as api;
+use strowger_core::acd::agent::{AgentRow, AgentState};
+use strowger_core::cluster::address::NodeRow;
+use strowger_core::desktop::notes::NONE_GIVEN;
+use strowger_core::ids::{QueueName, TenantId, TrunkName};
+use strowger_core::limits::REGISTRATION_ALARM_MS;
+use strowger_core::operations::condition::{Condition, Severity};
+use strowger_core::site::TrunkSpec;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_core::trunk::{Destination, Reach, TrunkState};
+use strowger_platform::fault::code;
+
+use super::backups;
+use crate::limits;
+use crate::view::acd::agent_names::Called;
+use crate::view::call::summary::clock;
+use crate::view::cluster::hosts;
+use crate::view::crm::{cases, erasures};
+use crate::view::security::limits as limits_of_calls;
+use crate::view::{count, emergency};
+
+/// A single fault.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// Its code; each has a page.
+    pub code: String,
+    /// Findings of one code and cause are one alarm.
+    pub cause: String,
+    /// The thing concerned: a node, an agent, a trunk.
+    pub about: String,
+    /// The same as people call it.
+    pub name: String,
+    /// How bad it is.
+    pub severity: Severity,
+    /// A sentence that describes the fault.
+    pub what: String,
+    /// The same for a client company, if the sentence names agents: it does not see all who serve it.
+    pub to_clients: Option<String>,
+    /// The next step for an operator.
+    pub next: String,
+    /// Since when it exists, if the state knows that.
+    pub since: Option<TimeMs>,
+    /// The token that acknowledged it.
+    pub acknowledged_by: Option<String>,
+}
+
+impl Finding {
+    /// A critical finding that is a cause of its own, unless changed by the methods below.
+    pub fn new(code: &str, about: impl ToString, what: String, next: &str) -> Self {
+        let about = about.to_string();
+        Self {
+            code: code.to_owned(),
+            cause: about.clone(),
+            name: about.clone(),
+            about,
+            severity: Severity::Critical,
+            what,
+            to_clients: None,
+            acknowledged_by: None,
+            next: next.to_owned(),
+            since: None,
+        }
+    }
+
+    pub(crate) fn warning(mut self) -> Self {
+        self.severity = Severity::Warning;
+        self
+    }
+
+    pub(crate) fn since(mut self, since: TimeMs) -> Self {
+        self.since = Some(since);
+        self
+    }
+
+    /// Names an agent as people do.
+    fn of(mut self, name: String) -> Self {
+        self.name = name;
+        self
+    }
+
+    /// Names no agent whom a client company may not know.
+    pub fn tell_client(&mut self) {
+        if let Some(what) = self.to_clients.take() {
+            self.what = what;
+        }
+    }
+
+    /// Joins all findings of this code in one alarm.
+    fn together(mut self) -> Self {
+        self.cause.clear();
+        self
+    }
+
+    /// A condition that a node has reported. Calls without sound are one alarm, so that they do not hide the
+    /// others.
+    pub fn told(node: impl ToString, one: &Condition) -> Self {
+        let node = node.to_string();
+        if one.code == code::ONE_WAY {
+            let what = one.what.clone();
+            let finding = Self::new(&one.code, &one.key, what, &one.next);
+            return finding.warning().since(one.since).together();
+        }
+        // The cause may lie in the disk or the network of the node. What concerns the whole exchange is told by the
+        // node that leads, whichever that is.
+        let what = match one.code.as_str() {
+            code::ADDRESS_SILENT | code::CAMPAIGN_IDLE | code::NO_SOUND | code::PHONES_GONE => {
+                one.what.clone()
+            }
+            _ => format!("{node}: {}", one.what),
+        };
+        let about = if is_of_site(&one.code) {
+            one.key.clone()
+        } else {
+            node
+        };
+        Self {
+            code: one.code.clone(),
+            cause: one.key.clone(),
+            severity: one.severity,
+            what,
+            to_clients: None,
+            acknowledged_by: None,
+            next: one.next.clone(),
+            since: Some(one.since),
+            name: about.clone(),
+            about,
+        }
+    }
+}
+
+/// True for conditions about a thing of the site, or about all phones or talks, whichever node looks after it.
+fn is_of_site(condition: &str) -> bool {
+    matches!(
+        condition,
+        code::ADDRESS_SILENT
+            | code::CAMPAIGN_IDLE
+            | code::NO_SOUND
+            | code::PHONES_GONE
+            | code::REPORT_UNWRITTEN
+            | code::CALLS_UNWRITTEN
+            | code::COPY_FAILS
+            | code::WEBHOOK_DOWN
+            | code::PHONE_PUSHED_OUT
+            | code::TRUNK_UNACKNOWLEDGED
+    )
+}
+
+/// All faults that the committed state shows.
+pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
+    let mut found = nodes(state);
+    found.extend(crate::view::cluster::clock::finding(state));
+    found.extend(hosts::findings(state));
+    found.extend(backups::findings(state, now));
+    found.extend(erasures::findings(state, now));
+    found.extend(emergency::findings(state, now));
+    found.extend(crate::view::acd::outages::findings(state));
+    found.extend(crate::view::targets::findings(state));
+    found.extend(crate::view::clients::quotas::findings(state));
+    found.extend(crate::view::conversation::findings(state));
+    trunks(state, &mut found);
+    registrations(state, now, &mut found);
+    let called = Called::new(state);
+    queues(state, now, &called, &mut found);
+    preferred_callers(state, now, &mut found);
+    agents(state, &called, &mut found);
+    holds(state, now, &called, &mut found);
+    workplaces(state, &called, &mut found);
+    found.extend(cases::findings(state));
+    found.extend(super::dead_letters::findings(state));
+    found.extend(super::restore_hold::finding(state));
+    found.extend(super::quarantine::findings(state));
+    extensions(state, now, &mut found);
+    found.extend(limits_of_calls::findings(state, now));
+    found
+}
+
+/// Extensions whose calls over trunks look as if their password was stolen.
+fn extensions(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
+    for row in state.usage.values() {
+        let Some((unusual, _)) = row.unusual.filter(|(_, until)| *until > now) else {
+            continue;
+        };
+        let id = &row.extension;
+        let what = format!("extension {id} {}", strowger_api::reword(unusual.words()));
+        let next = "check with its user; if they did not make the calls, change its password";
+        let finding = Finding::new(code::UNUSUAL_USE, id, what, next);
+        found.push(finding.since(row.since).warning());
+    }
+}
+
+fn nodes(state: &State) -> Vec<Finding> {
+    let mut found = Vec::new();
+    let up = state.nodes.values().filter(|node| node.up).count();
+    let majority = state.nodes.len() / 2 + 1;
+    for node in state.nodes.values() {
+        let id = node.id;
+        if !node.up {
+            found.push(down(state, node, up.saturating_sub(majority)));
+            continue;
+        }
+        if node.draining {
+            let calls = state.calls_of(id).count();
+            let what = match calls {
+                0 => format!("{id} is drained and accepts no calls"),
+                _ => format!("{id} is draining: no new calls, {calls} still active"),
+            };
+            let next = format!("after maintenance, run `strowger node undrain {id}`");
+            found.push(Finding::new(code::NODE_DRAINED, id, what, &next).warning());
+        }
+    }
+    found
+}
+
+fn down(state: &State, node: &NodeRow, spare: usize) -> Finding {
+    let id = node.id;
+    // An address that this node could have and nobody has now went down with it.
+    let left = state.addresses.values();
+    let left = left.filter(|row| row.holder.is_none() && !row.barred.contains_key(&id));
+    let left: Vec<String> = left.map(|row| row.address.to_string()).collect();
+    let is_served = |address: &IpAddr| state.is_served(*address);
+    let mut what = format!("{id} is down");
+    if spare == 0 {
+        // The end of a long line is cut off on a small screen.
+        what.push_str("; one more node failure will lose quorum");
+    }
+    if !left.is_empty() {
+        what.push_str(&format!(
+            "; no other node can take over {}",
+            left.join(", ")
+        ));
+    } else if !state.addresses.is_empty() && state.addresses.keys().all(is_served) {
+        what.push_str("; other nodes hold all service addresses");
+    }
+    if let Some(last) = node.conditions.iter().max_by_key(|one| one.severity) {
+        what = format!("{what}; last alarm: {}", last.what);
+    }
+    let next =
+        "restart its daemon and check its log for the cause. If it is running, check its network";
+    let finding = Finding::new(code::NODE_DOWN, id, what, next).since(node.since);
+    if spare == 0 {
+        finding
+    } else {
+        finding.warning()
+    }
+}
+
+fn trunks(state: &State, found: &mut Vec<Finding>) {
+    for (tenant, row) in &state.sites {
+        for (name, spec) in &row.site.trunks {
+            let key = (tenant.clone(), name.clone());
+            let in_use = count(state.channels_in_use(&key));
+            if in_use >= u64::from(spec.channels) {
+                let what = format!(
+                    "trunk {name} is full: {in_use} of {} channels",
+                    spec.channels
+                );
+                let next =
+                    "further calls are rejected; raise `channels` if the carrier allows more";
+                found.push(Finding::new(code::TRUNK_FULL, name, what, next));
+            }
+            if state.trunks.get(&key).is_some_and(|row| row.is_off) {
+                // Whether its destinations answer matters when it is used again.
+                let what = format!("trunk {name} is disabled for outbound calls");
+                let next = format!("after maintenance, run `strowger trunk on {name}`");
+                found.push(Finding::new(code::TRUNK_DOWN, name, what, &next).warning());
+            } else if let Some(finding) = unreachable(state, &key, spec) {
+                found.push(finding);
+            }
+        }
+    }
+}
+
+/// Carriers that have not let us register for some time.
+fn registrations(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
+    for row in state.trunks.values() {
+        let known = row.registration.as_ref();
+        let Some((known, since)) = known.and_then(|known| Some((known, known.failing_since?)))
+        else {
+            continue;
+        };
+        if now.since(since) < REGISTRATION_ALARM_MS {
+            continue;
+        }
+        let name = &row.name;
+        let what = format!("trunk {name} cannot register: {}", known.answer);
+        let next =
+            "check the user, password and registrar in the site file, then contact the carrier";
+        let finding = Finding::new(code::TRUNK_UNREGISTERED, name, what, next).since(since);
+        let key = (row.tenant.clone(), name.clone());
+        found.push(match state.trunk_state(&key) {
+            TrunkState::Down => finding,
+            _ => finding.warning(),
+        });
+    }
+}
+
+/// The destinations of a trunk that are down.
+fn unreachable(state: &State, key: &(TenantId, TrunkName), spec: &TrunkSpec) -> Option<Finding> {
+    let known = &state.trunks.get(key)?.destinations;
+    let own = spec.destinations.iter();
+    let down: Vec<(&String, &Destination)> = own
+        .filter_map(|choice| known.get_key_value(&choice.what))
+        .filter(|(_, one)| one.reach == Reach::Down)
+        .collect();
+    let since = down.iter().map(|(_, one)| one.since).min()?;
+    let each = down
+        .iter()
+        .map(|(uri, one)| format!("{uri} {}", strowger_api::reword(&one.why())));
+    let each = each.collect::<Vec<_>>().join(", ");
+    let (name, next) = (
+        &key.1,
+        "check the connection and the carrier; until it recovers, calls try it last",
+    );
+    let all = down.len() == spec.destinations.len();
+    let finding = if all {
+        let what = format!("trunk {name} is down: {each}");
+        Finding::new(code::TRUNK_DOWN, name, what, next)
+    } else {
+        let what = format!("trunk {name} has an unreachable destination: {each}");
+        Finding::new(code::TRUNK_DOWN, name, what, next).warning()
+    };
+    Some(finding.since(since))
+}
+
+/// The number of agents of a queue in each state.
+#[derive(Default)]
+struct Staff {
+    /// Ready, whether or not they may serve the callers who wait.
+    ready: u64,
+    busy: u64,
+    paused: u64,
+    /// The first of them by name, each with the reason and the time that the pause has lasted.
+    pauses: Vec<(String, String)>,
+    no_phone: u64,
+}
+
+/// Queues in which callers wait and no agent is free.
+fn queues(state: &State, now: TimeMs, called: &Called<'_>, found: &mut Vec<Finding>) {
+    let mut waiting: BTreeMap<(&TenantId, &QueueName), Staff> = BTreeMap::new();
+    for (tenant, row) in &state.sites {
+        for queue in row.site.queues.keys() {
+            if state.waiting_count(&(tenant.clone(), queue.clone())) > 0 {
+                waiting.insert((tenant, queue), Staff::default());
+            }
+        }
+    }
+    if waiting.is_empty() {
+        return;
+    }
+    for agent in state.agents.values() {
+        let site = state.sites.get(&agent.tenant);
+        let spec = site.and_then(|row| row.site.agents.get(&agent.id));
+        let Some(spec) = spec.filter(|_| agent.signed_in) else {
+            continue;
+        };
+        let shown = state.agent_state(agent);
+        for queue in agent.queues(Some(spec)) {
+            if let Some(staff) = waiting.get_mut(&(&agent.tenant, queue)) {
+                match shown {
+                    AgentState::Ready => staff.ready += 1,
+                    AgentState::Paused => {
+                        staff.paused += 1;
+                        if staff.pauses.len() < limits::PAUSES_IN_LINE {
+                            let reason = agent.paused.as_deref().unwrap_or_default();
+                            let lasts = clock(now.since(agent.since));
+                            let why = format!("{reason} {lasts}");
+                            staff.pauses.push((called.name(agent), why));
+                        }
+                    }
+                    AgentState::NoPhone => staff.no_phone += 1,
+                    AgentState::SignedOut => {}
+                    _ => staff.busy += 1,
+                }
+            }
+        }
+    }
+    for ((tenant, queue), staff) in waiting {
+        let key = (tenant.clone(), queue.clone());
+        let entered = state
+            .waiting(&key)
+            .filter_map(|call| Some(call.visit.as_ref()?.entered_at));
+        let longest = entered.min().map_or(0, |entered| now.since(entered));
+        let target = state.site(tenant).and_then(|site| site.queues.get(queue));
+        let target = target.map_or(0, |spec| spec.sl_ms);
+        let waiting = state.waiting_count(&key);
+        // A short wait is normal in a queue and no reason for an alarm.
+        if state.free_agents(&key) == 0 && (waiting > staff.busy || longest > target) {
+            found.push(starved(queue, waiting, longest, &staff));
+        }
+    }
+}
+
+/// The words for paused agents, before their reasons.
+const PAUSED: &str = "not ready";
+
+fn starved(queue: &QueueName, waiting: u64, longest: u64, staff: &Staff) -> Finding {
+    let longest = clock(longest);
+    let mut what =
+        format!("queue {queue}: {waiting} waiting, longest {longest}, no agent available");
+    for (count, words) in [
+        (staff.ready, "ready but not eligible"),
+        (staff.paused, PAUSED),
+        (staff.busy, "busy"),
+        (staff.no_phone, "without a phone"),
+    ] {
+        if count > 0 {
+            what.push_str(&format!("; {count} {words}"));
+        }
+        if count > 0 && words == PAUSED {
+            let pauses = staff.pauses.iter();
+            let pauses = pauses.map(|(name, why)| format!("{name} {why}"));
+            what.push_str(&format!(" ({})", pauses.collect::<Vec<_>>().join(", ")));
+        }
+    }
+    if staff.ready + staff.busy + staff.paused + staff.no_phone == 0 {
+        what.push_str("; no agents signed in");
+    }
+    let nameless = staff.pauses.iter().fold(what.clone(), |text, (name, why)| {
+        text.replacen(&format!("{name} {why}"), why, 1)
+    });
+    let next = match staff.paused {
+        0 => "sign in more agents",
+        _ => "ask Not ready agents to go Ready, or sign in more agents",
+    };
+    let finding = Finding {
+        to_clients: Some(nameless),
+        ..Finding::new(code::QUEUE_STARVED, queue, what, next)
+    };
+    if staff.busy == 0 {
+        finding
+    } else {
+        finding.warning()
+    }
+}
+
+/// The beginning of the alarm that a customer with priority waits too long. The interface puts the name there.
+pub const VIP: &str = "VIP has waited";
+
+/// Customers with priority who wait longer than their tier aims at, or else the queue, in one alarm for each queue.
+fn preferred_callers(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
+    for (tenant, row) in &state.sites {
+        for (queue, spec) in &row.site.queues {
+            for call in state.waiting(&(tenant.clone(), queue.clone())) {
+                let entered = call.visit.as_ref().map(|visit| visit.entered_at);
+                let tier = row.site.tier_spec(call.tier.as_deref());
+                let goal_ms = tier.and_then(|tier| tier.goal_ms).unwrap_or(spec.sl_ms);
+                let entered = entered.filter(|at| call.priority > 0 && now.since(*at) > goal_ms);
+                let Some(entered) = entered else { continue };
+                let (waited, target) = (clock(now.since(entered)), clock(goal_ms));
+                let what = format!("{VIP} {waited} in queue {queue} (target {target})");
+                let next = "make an agent available; `+` in the console prioritises the call";
+                found.push(Finding {
+                    cause: queue.to_string(),
+                    since: Some(entered.plus(goal_ms)),
+                    ..Finding::new(code::VIP_WAITS, call.id, what, next).warning()
+                });
+            }
+        }
+    }
+}
+
+/// An agent at the beginning of a sentence, which says of an id alone that it is one.
+fn subject(name: &str, agent: &AgentRow) -> String {
+    match name == agent.id.as_str() {
+        true => format!("agent {name}"),
+        false => name.to_owned(),
+    }
+}
+
+fn agents(state: &State, called: &Called<'_>, found: &mut Vec<Finding>) {
+    for agent in state.agents.values() {
+        let code = if agent.signed_in && AgentRow::paused_by_misses(agent) {
+            code::AGENT_MISSED
+        } else if agent.overdue {
+            code::PAUSE_OVERDUE
+        } else {
+            continue;
+        };
+        let (id, name) = (&agent.id, called.name(agent));
+        let who = subject(&name, agent);
+        let reason = agent.paused.as_deref().unwrap_or_default();
+        let what = match code {
+            code::AGENT_MISSED => format!("{who} was set to Not ready: {reason}"),
+            _ => format!("{who} exceeded the Not ready time limit for {reason}"),
+        };
+        let next = "check with the agent; `strowger agent ready` sets them to Ready";
+        let finding = Finding::new(code, id, what, next).warning().of(name);
+        found.push(finding.since(agent.since).together());
+    }
+}
+
+/// Agents who hold a caller for longer than the queue allows.
+fn holds(state: &State, now: TimeMs, called: &Called<'_>, found: &mut Vec<Finding>) {
+    for call in state.calls.values() {
+        let Some((agent, since)) = state.held_too_long(call, now) else {
+            continue;
+        };
+        let Some(row) = state.agents.get(&(call.tenant.clone(), agent.clone())) else {
+            continue;
+        };
+        let name = called.name(row);
+        let what = format!("{} has kept a caller on hold too long", subject(&name, row));
+        let next = "check with the agent; `strowger call list` shows the call";
+        let finding = Finding::new(code::HOLD_LONG, agent, what, next)
+            .of(name)
+            .warning();
+        found.push(finding.since(since).together());
+    }
+}
+
+/// Agents who call for a supervisor, and those who chose no outcome in time for the last talk.
+fn workplaces(state: &State, called: &Called<'_>, found: &mut Vec<Finding>) {
+    for agent in state.agents.values().filter(|agent| agent.signed_in) {
+        let (id, name) = (&agent.id, || called.name(agent));
+        if let Some(help) = &agent.workplace.help {
+            let name = name();
+            let mut what = format!("{} requests help", subject(&name, agent));
+            if let Some(queue) = &help.queue {
+                what.push_str(&format!(" in queue {queue}"));
+            }
+            if !help.text.trim().is_empty() {
+                let words: Vec<&str> = help.text.split_whitespace().collect();
+                what.push_str(&format!(": {}", words.join(" ")));
+            }
+            let next = "contact the agent; sending them a message also clears this alarm";
+            let finding = Finding::new(code::AGENT_HELP, id, what, next).warning();
+            found.push(finding.of(name).since(help.at));
+        }
+        let last = agent.workplace.last.as_ref();
+        if let Some(last) = last.filter(|last| last.outcome.as_deref() == Some(NONE_GIVEN)) {
+            let name = name();
+            let who = subject(&name, agent);
+            let what = format!("{who} did not select an outcome for {}", last.call);
+            let next = "ask the agent to select one";
+            let finding = Finding::new(code::OUTCOME_MISSING, id, what, next).warning();
+            found.push(finding.of(name).since(last.ended_at).together());
+        }
+    }
+}
+
+/// The place of an alarm among the others: what hurts callers most comes first.
+fn rank(alarm: &str, severity: Severity) -> u8 {
+    match (alarm, severity) {
+        (code::EMERGENCY_CALL, _) => 0,
+        // Nobody can call, or nobody will after the next fault.
+        (
+            code::NO_QUORUM
+            | code::NODE_DOWN
+            | code::ADDRESS_UNHELD
+            | code::DISK_FULL
+            | code::DISK_FAILED
+            | code::NO_SOUND
+            | code::PHONES_GONE
+            | code::PHONES_STRANDED,
+            Severity::Critical,
+        ) => 0,
+        (code::QUEUE_STARVED, _) => 1,
+        (code::AGENT_HELP, _) => 2,
+        (code::VIP_WAITS, _) => 3,
+        (
+            code::TRUNK_DOWN
+            | code::TRUNK_FULL
+            | code::TRUNK_REFUSES
+            | code::TRUNK_UNREGISTERED
+            | code::TRUNK_CERTIFICATE,
+            _,
+        ) => 4,
+        (_, Severity::Critical) => 5,
+        (code::ONE_WAY, _) => 6,
+        (_, Severity::Warning) => 7,
+    }
+}
+
+/// Makes one alarm for each cause, the worst first. If the state has no time for a cause,
+/// `first_seen` says since when it is known.
+pub fn alarms(
+    findings: Vec<Finding>,
+    first_seen: impl Fn(&str, &str) -> TimeMs,
+) -> Vec<api::Alarm> {
+    let mut codes: BTreeMap<String, BTreeMap<String, Vec<Finding>>> = BTreeMap::new();
+    for one in findings {
+        let causes = codes.entry(one.code.clone()).or_default();
+        causes.entry(one.cause.clone()).or_default().push(one);
+    }
+    let mut alarms = Vec::new();
+    for (code, causes) in codes {
+        let since = |one: &Finding| one.since.unwrap_or_else(|| first_seen(&code, &one.cause));
+        // If one code has many causes, they probably have a common one that nothing here can name.
+        if causes.len() > limits::CAUSES_OF_CODE_MAX {
+            let all = causes.into_values().flatten().collect();
+            alarms.push(alarm(all, &since));
+            continue;
+        }
+        alarms.extend(causes.into_values().map(|same| alarm(same, &since)));
+    }
+    alarms.sort_by_key(|(severity, since, alarm)| {
+        let place = rank(&alarm.code, *severity);
+        (place, Reverse(*severity), *since)
+    });
+    alarms.into_iter().map(|(.., alarm)| alarm).collect()
+}
+
+/// One alarm for findings with the same cause. There is at least one; the worst of them gives
+/// the text.
+fn alarm(
+    mut same: Vec<Finding>,
+    since: &impl Fn(&Finding) -> TimeMs,
+) -> (Severity, TimeMs, api::Alarm) {
+    same.sort_by_key(|one| (Reverse(one.severity), since(one)));
+    let began = same.iter().map(since).min().unwrap_or_default();
+    let number = same.len();
+    let is_acknowledged = same.iter().all(|one| one.acknowledged_by.is_some());
+    let (mut about, mut names): (Vec<String>, Vec<String>) = (Vec::new(), Vec::new());
+    for one in &same {
+        if about.len() < limits::ALARM_NAMES_MAX && !about.contains(&one.about) {
+            about.push(one.about.clone());
+            names.push(one.name.clone());
+        }
+    }
+    let mut same = same.into_iter();
+    let Some(worst) = same.next() else {
+        return (Severity::Warning, began, api::Alarm::default());
+    };
+    let mut what = worst.what;
+    // People do not know calls by their ids.
+    let calls = match &*worst.code {
+        code::ONE_WAY => Some("calls have one-way audio"),
+        code::VIP_WAITS => Some("VIPs are waiting too long"),
+        _ => None,
+    };
+    if let Some(calls) = calls.filter(|_| number > 1) {
+        what = format!("{number} {calls}; first: {what}");
+    } else if number > 1 {
+        let others = names.iter().filter(|name| **name != worst.name);
+        let others = others.take(limits::ALARM_NAMES_IN_LINE).map(String::as_str);
+        let others: Vec<&str> = others.collect();
+        let rest = number.saturating_sub(1 + others.len());
+        let named = others.join(", ");
+        what.push_str(&match (others.is_empty(), rest) {
+            (true, _) => format!("; and {rest} similar"),
+            (false, 0) => format!("; also {named}"),
+            (false, _) => format!("; also {named} and {rest} more"),
+        });
+    }
+    let alarm = api::Alarm {
+        code: worst.code,
+        severity: worst.severity.as_str().to_owned(),
+        what,
+        since_at: began.rfc3339(),
+        count: count(number),
+        next: worst.next,
+        acknowledged_by: worst.acknowledged_by.filter(|_| is_acknowledged),
+        about,
+        names,
+    };
+    (worst.severity, began, alarm)
+}
+
+#[cfg(test)]
+mod tests;

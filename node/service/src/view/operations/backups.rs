@@ -1,0 +1,119 @@
+//! The age of the newest backup, and nodes through which none could be taken.
+//!
+//! Every node takes one a day, and each is one of the whole exchange. So the newest counts, and a single one that
+//! failed is told only because the machine may need a hand.
+
+use strowger_core::cluster::address::NodeRow;
+use strowger_core::limits::DAY_MS;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_platform::fault::code;
+
+use super::alarms::Finding;
+
+/// A backup is expected at least this often, ms. Daily ones may come some hours apart from a day.
+const EXPECTED_MS: u64 = 2 * DAY_MS;
+/// The command that takes one, and the place to look why there is none.
+const NEXT: &str = "run `strowgerd backup --to DIR` on a node. The strowger-backup timer runs a daily backup: check \
+ it with `systemctl status strowger-backup.timer`, and look for errors with `journalctl -u \
+ strowger-backup`";
+
+/// When the newest backup was taken, as far as the nodes know.
+pub(crate) fn newest(state: &State) -> Option<TimeMs> {
+    let nodes = state.nodes.values();
+    nodes.filter_map(|node| node.host.backups.taken_at).max()
+}
+
+/// An alarm if backups are missing, and one for nodes whose last attempt has failed.
+pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
+    let up = || state.nodes.values().filter(|node| node.up);
+    let mut found: Vec<Finding> = up().filter_map(failed).collect();
+    // An exchange that has never had one may be new.
+    let newest = newest(state);
+    let since = newest.or_else(|| up().map(|node| node.since).min());
+    if let Some(since) = since.filter(|since| now.since(*since) > EXPECTED_MS) {
+        let days = now.since(since) / DAY_MS;
+        let what = match newest {
+            Some(_) => format!("the latest backup is {days} days old"),
+            None => "the cluster has no backup".to_owned(),
+        };
+        let finding = Finding::new(code::BACKUP_LATE, "the exchange", what, NEXT);
+        found.push(finding.since(since.plus(EXPECTED_MS)).warning());
+    }
+    found
+}
+
+fn failed(node: &NodeRow) -> Option<Finding> {
+    let failed = node.host.backups.failed.as_ref()?;
+    let id = node.id;
+    let what = format!("the last backup on {id} failed: {}", failed.why);
+    let next = "fix the cause; the alarm clears after the next successful backup on that node, by `systemctl \
+     start strowger-backup` or your own schedule";
+    let finding = Finding::new(code::BACKUP_LATE, id, what, next);
+    Some(finding.since(failed.at).warning())
+}
+
+#[cfg(test)]
+mod tests {
+    use strowger_core::cluster::host::{Backups, FailedBackup, Host};
+    use strowger_core::ids::NodeId;
+
+    use super::*;
+
+    /// Two nodes that are up since the time zero, with these backups.
+    fn found(backups: [Backups; 2], days: u64) -> Vec<String> {
+        let mut state = State::default();
+        for (number, backups) in (1..).zip(backups) {
+            state.nodes.insert(NodeRow {
+                id: NodeId(number),
+                incarnation: 1,
+                address: [192, 0, 2, 1].into(),
+                version: String::new(),
+                level: 1,
+                up: true,
+                draining: false,
+                since: TimeMs(0),
+                diverged: None,
+                witness: false,
+                conditions: Vec::new(),
+                host: Host {
+                    backups,
+                    ..Host::default()
+                },
+            });
+        }
+        let found = findings(&state, TimeMs(days * DAY_MS));
+        found.into_iter().map(|one| one.what).collect()
+    }
+
+    fn taken(day: u64) -> Backups {
+        Backups {
+            taken_at: Some(TimeMs(day * DAY_MS)),
+            ..Backups::default()
+        }
+    }
+
+    #[test]
+    fn newest_backup_of_any_node_counts() {
+        let none = || Backups::default();
+        assert!(found([none(), none()], 1).is_empty(), "it is new");
+        let wanted = ["the cluster has no backup"];
+        assert_eq!(found([none(), none()], 3), wanted);
+        assert!(found([taken(1), taken(8)], 9).is_empty());
+        let wanted = ["the latest backup is 4 days old"];
+        assert_eq!(found([taken(1), taken(5)], 9), wanted);
+    }
+
+    #[test]
+    fn backup_that_failed_is_told_beside_a_new_one() {
+        let failed = Backups {
+            failed: Some(FailedBackup {
+                at: TimeMs(8 * DAY_MS),
+                why: "no space is left".to_owned(),
+            }),
+            ..taken(7)
+        };
+        let wanted = ["the last backup on node_2 failed: no space is left"];
+        assert_eq!(found([taken(8), failed], 9), wanted);
+    }
+}

@@ -1,0 +1,69 @@
+//! Outbound work that is held after a restore, as the API shows it, and its alarm.
+
+use strowger_api as api;
+use strowger_core::operations::restore_hold::HeldWork;
+use strowger_core::state::State;
+use strowger_platform::fault::code;
+
+use super::alarms::Finding;
+
+/// Items that the alarm names.
+const NAMED: usize = 5;
+
+/// One held item.
+pub fn held(state: &State, work: &HeldWork) -> api::RestoreHold {
+    let (pending, next) = match work {
+        HeldWork::Campaign(tenant, name) => {
+            let row = state.campaigns.get(&(tenant.clone(), name.clone()));
+            (
+                row.map_or(0, |row| row.counts.left()),
+                "drop the tasks done since the backup: `task list`, `task drop`",
+            )
+        }
+        HeldWork::Account(tenant, id) => {
+            let row = state.accounts.get(&(tenant.clone(), id.clone()));
+            (
+                row.map_or(0, |row| row.outbox),
+                "repeat any missing erasures, and see `interaction problems`",
+            )
+        }
+        HeldWork::Callbacks => (
+            state.held_callbacks().len() as u64,
+            "cancel those already made: `callback list`, `callback cancel`",
+        ),
+        HeldWork::Notifications => (
+            state.held_mail() as u64,
+            "discard if voicemail, faxes and reports were e-mailed until the restore",
+        ),
+    };
+    api::RestoreHold {
+        id: work.to_string(),
+        pending,
+        next: next.to_owned(),
+        since_at: state.meta.restore_hold.at.rfc3339(),
+    }
+}
+
+pub(crate) fn finding(state: &State) -> Option<Finding> {
+    let hold = &state.meta.restore_hold;
+    hold.work.first()?;
+    let mut names: Vec<String> = hold
+        .work
+        .iter()
+        .take(NAMED)
+        .map(ToString::to_string)
+        .collect();
+    if hold.work.len() > NAMED {
+        names.push(format!("and {} more", hold.work.len() - NAMED));
+    }
+    let what = format!(
+        "outbound work is held after a restore: {}",
+        names.join(", ")
+    );
+    let next = "review it with `strowger restore status`, then run `strowger restore resume all`";
+    Some(
+        Finding::new(code::RESTORE_HOLD, "restore", what, next)
+            .warning()
+            .since(hold.at),
+    )
+}

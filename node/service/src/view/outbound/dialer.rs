@@ -1,0 +1,72 @@
+//! The predictive dialer's live statistics and compliance report.
+
+use strowger_api as api;
+use strowger_core::ids::CampaignName;
+use strowger_core::limits::{COMPLIANCE_DAYS, DAY_MS};
+use strowger_core::outbound::compliance::ComplianceRow;
+use strowger_core::site::DiallingMode;
+use strowger_core::state::{Of, State};
+use strowger_core::time::TimeMs;
+
+use crate::view::count;
+
+/// The live statistics of a predictive campaign.
+pub(crate) fn live(state: &State, key: &Of<CampaignName>, today: u32) -> Option<api::Dialer> {
+    let spec = state
+        .campaign_spec(key)
+        .filter(|spec| spec.pace == DiallingMode::Predictive)?;
+    let dialer = state.campaigns.get(key).map(|row| &row.dialer);
+    let (answered, abandoned) = dialer.map_or((0, 0), |dialer| dialer.counts_on(today));
+    Some(api::Dialer {
+        ringing: dialer.map_or(0, |dialer| count(dialer.surplus.len())),
+        surplus_allowed: state.surplus_allowance(key),
+        ready_agents: count(state.ready_for_campaign(key).len()),
+        answered,
+        abandoned,
+        abandon_percent: percent(abandoned, answered),
+        abandon_max_percent: spec.dialer.abandon_max_percent.into(),
+    })
+}
+
+/// The compliance report for these days: by period, or else by day.
+pub fn compliance(days: &[ComplianceRow], is_daily: bool) -> Vec<api::Compliance> {
+    let groups = days.chunk_by(|one, next| !is_daily && one.period == next.period);
+    let lines = groups.map(|days| {
+        let mut sum = ComplianceRow::default();
+        for day in days {
+            sum += *day;
+        }
+        let (first, last) = if is_daily {
+            (sum.day, sum.day)
+        } else {
+            (sum.period, sum.period + COMPLIANCE_DAYS - 1)
+        };
+        let is_within = sum.abandoned * 100 <= sum.answered * u64::from(sum.limit_percent);
+        api::Compliance {
+            first_day: date(first),
+            last_day: date(last),
+            dialled: sum.dialled,
+            answered: sum.answered,
+            abandoned: sum.abandoned,
+            abandon_percent: percent(sum.abandoned, sum.answered),
+            abandon_max_percent: sum.limit_percent.into(),
+            within_limit: (!is_daily).then_some(is_within),
+            messages: sum.messages,
+            interrupted: sum.interrupted,
+            machines: sum.machines,
+        }
+    });
+    lines.collect()
+}
+
+/// Rounded up, so that an exceeded limit never looks met.
+fn percent(part: u64, whole: u64) -> Option<f64> {
+    let hundredths = (whole > 0).then(|| (part * 10_000).div_ceil(whole))?;
+    Some(f64::from(u32::try_from(hundredths).ok()?) / 100.0)
+}
+
+fn date(day: u32) -> String {
+    let mut text = TimeMs(u64::from(day) * DAY_MS).rfc3339();
+    text.truncate("2026-01-01".len());
+    text
+}

@@ -1,0 +1,360 @@
+//! Campaigns, their tasks, and opt-outs as the interface shows them.
+
+use strowger_api as api;
+use strowger_core::crm::formula::Reason;
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::ids::{AgentId, CampaignName, TaskId, TenantId};
+use strowger_core::limits::TASKS_OF_ONE;
+use strowger_core::outbound::campaign::Round;
+use strowger_core::outbound::recipient::is_address_key;
+use strowger_core::outbound::task::{
+    Attempt, CallTask, OptOut, Task, TaskState, keys, read_task, tasks_at,
+};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::site::{CampaignSpec, OutcomeRule, Site};
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+
+use super::stalled_campaign::held_up;
+use crate::limits::TASKS_LATER;
+use crate::outbound::campaign_rule::Candidate;
+use crate::view::count;
+use crate::view::desktop::agent_scripts::script;
+
+/// A campaign of a site.
+pub fn campaign(
+    state: &State,
+    site: &Site,
+    (name, spec): (&CampaignName, &CampaignSpec),
+) -> api::Campaign {
+    let row = state.campaigns.get(&(site.tenant.clone(), name.clone()));
+    let counts = row.map(|row| row.counts).unwrap_or_default();
+    let today = site.tariff.periods(state.meta.now).day;
+    let is_over = spec.until.is_some_and(|until| until <= state.meta.now);
+    let word = match row {
+        _ if is_over => "over",
+        Some(row) if row.responses.is_quota_met(&spec.content) => "over",
+        _ if !spec.is_valid_at(state.meta.now) => "later",
+        Some(row) if row.is_paused => "paused",
+        _ if state.is_calling(site, name, spec) => "calling",
+        _ => "closed",
+    };
+    api::Campaign {
+        name: name.to_string(),
+        title: spec.title.clone(),
+        state: word.to_owned(),
+        client: site.client_of_campaign(spec).map(ToString::to_string),
+        queue: spec.queue.as_ref().map(ToString::to_string),
+        pace: spec.pace.as_str().to_owned(),
+        dialer: super::dialer::live(state, &(site.tenant.clone(), name.clone()), today),
+        blended: spec.dialer.blend_below_percent.is_some() && row.is_some_and(|row| row.is_blended),
+        hours: spec.hours.to_string(),
+        hours_change_at: hours_change(state, site, spec),
+        held_up: (word == "calling" && counts.left() > 0)
+            .then(|| held_up(state, site, (name, spec)))
+            .flatten()
+            .map(|why| why.as_str().to_owned()),
+        blocked_by: state
+            .campaign_blocked_by(site, name)
+            .filter(|_| word == "calling" && counts.left() > 0)
+            .map(|why| api::reword(&why)),
+        lines: spec
+            .content
+            .creative
+            .flow
+            .as_ref()
+            .map(|_| spec.content.lines.into()),
+        fields: spec
+            .content
+            .list_columns()
+            .into_iter()
+            .map(str::to_owned)
+            .collect(),
+        results: super::campaign_results::results(&spec.content, row),
+        when: spec.when.as_ref().map(|rule| rule.text().to_owned()),
+        due: counts.due,
+        later: 0,
+        dialling: counts.dialling,
+        again: counts.again,
+        left: counts.left(),
+        done: counts.done,
+        never: counts.never,
+        all: counts.all(),
+        reached: counts.reached,
+        calls_today: row.map_or(0, |row| row.calls_on(today)).into(),
+        calls_per_day: spec.calls_per_day.map(u64::from),
+        round: row.and_then(|row| row.round.as_ref()).map(round),
+    }
+}
+
+/// Takes the tasks whose time is still to come out of those that are due.
+pub fn take_later_out(
+    rows: &dyn RowsRead,
+    (tenant, now): (&TenantId, TimeMs),
+    campaign: &mut api::Campaign,
+) {
+    if campaign.due == 0 {
+        return;
+    }
+    let (list, after) = waiting_after(tenant, &campaign.name, now);
+    let waiting = tasks_at(rows, tenant, (&list, Some(after.as_slice())), TASKS_LATER);
+    // One that an agent has promised is open to all an hour later.
+    let is_later = |task: &&Task| task.state == TaskState::Due && task.due > now;
+    // The figures may be older than the rows.
+    campaign.later = count(waiting.iter().filter(is_later).count()).min(campaign.due);
+    campaign.due -= campaign.later;
+}
+
+/// The list of the tasks of a campaign that wait, and the place in it behind those that anybody may take now.
+fn waiting_after(tenant: &TenantId, campaign: &str, now: TimeMs) -> (Vec<u8>, Vec<u8>) {
+    let list = keys::waiting(tenant, &CampaignName::from(campaign));
+    let after = keys::at(list.clone(), now, TaskId(u64::MAX));
+    (list, after)
+}
+
+/// When the hours of a campaign open or close next.
+fn hours_change(state: &State, site: &Site, spec: &CampaignSpec) -> Option<String> {
+    let hours = (site.tenant.clone(), spec.hours.clone());
+    let change = state.hours.get(&hours)?.next_change(state.meta.now);
+    change.map(TimeMs::rfc3339)
+}
+
+fn round(round: &Round) -> api::CampaignRound {
+    api::CampaignRound {
+        begun_at: round.begun_at.rfc3339(),
+        ended_at: round.ended_at.map(TimeMs::rfc3339),
+        customers: round.looked_at,
+        made: round.made,
+    }
+}
+
+/// A customer about whom the rule of a campaign is.
+pub fn candidate(found: &Candidate) -> api::CampaignPerson {
+    let profile = &found.customer.profile;
+    api::CampaignPerson {
+        customer: profile.id.to_string(),
+        name: profile.name.clone(),
+        number: profile.numbers.first().map(ToString::to_string),
+        why: found.reasons.iter().map(Reason::to_string).collect(),
+        hindrance: found.hindrance.map(str::to_owned),
+    }
+}
+
+/// A task with the name of its customer, without the recordings of its calls.
+pub fn named_task(rows: &dyn RowsRead, tenant: &TenantId, row: &Task) -> api::Task {
+    let customer = row.customer.as_ref();
+    let customer = customer.and_then(|id| read_customer(rows, tenant, id));
+    api::Task {
+        name: customer.map(|customer| customer.profile.name),
+        ..task(row)
+    }
+}
+
+/// The same without the name.
+pub fn task(row: &Task) -> api::Task {
+    api::Task {
+        id: row.id.to_string(),
+        campaign: row.campaign.to_string(),
+        state: row.state.as_str().to_owned(),
+        customer: row.customer.as_ref().map(ToString::to_string),
+        name: None,
+        number: if is_address_key(row.number) {
+            String::new()
+        } else {
+            row.number.to_string()
+        },
+        data: row.data.values.clone(),
+        response: super::campaign_results::response(row),
+        due_at: row.due.rfc3339(),
+        agent: row.agent.as_ref().map(ToString::to_string),
+        case: row.case.map(|case| case.to_string()),
+        why: row.why.clone(),
+        note: strowger_api::reword(&row.note),
+        consent: row.consent.clone(),
+        made_at: row.made_at.rfc3339(),
+        made_by: row.made_by.words(),
+        changed_at: row.changed_at.rfc3339(),
+        reached: row.is_reached,
+        attempts: row.attempts.iter().map(attempt).collect(),
+    }
+}
+
+fn attempt(row: &Attempt) -> api::TaskAttempt {
+    api::TaskAttempt {
+        call: row.call.to_string(),
+        at: row.at.rfc3339(),
+        number: row.number.to_string(),
+        agent: row.agent.to_string(),
+        disposition: row.disposition.map(|how| how.as_str().to_owned()),
+        outcome: row.outcome.clone(),
+        recording: None,
+    }
+}
+
+/// A number that nobody may dial for campaigns.
+pub fn opt_out(row: &OptOut) -> api::OptOut {
+    api::OptOut {
+        client: row.client.as_ref().map(ToString::to_string),
+        number: row.number.to_string(),
+        at: row.at.rfc3339(),
+        by: row.by.words(),
+        why: row.why.clone(),
+        call: row.call.map(|call| call.to_string()),
+    }
+}
+
+/// Puts the campaigns of an agent on the desk, with the one for which the agent calls now: its script and its rule
+/// for outcomes hold then.
+pub(crate) fn put_on_desk(
+    desk: &mut api::Desk,
+    (state, site): (&State, &Site),
+    key: &(TenantId, AgentId),
+    task: Option<&CallTask>,
+) {
+    let own = site.campaigns_of(&key.1).into_iter();
+    let campaigns = own.map(|(name, spec)| {
+        let row = state.campaigns.get(&(site.tenant.clone(), name.clone()));
+        api::DeskCampaign {
+            name: name.to_string(),
+            title: spec.title.clone(),
+            calling: state.is_calling(site, name, spec) && !state.is_blended_out(key, name, spec),
+            left: row.map_or(0, |row| row.counts.left()),
+        }
+    });
+    desk.tasks.campaigns = campaigns.collect();
+    if !desk.tasks.campaigns.is_empty() {
+        desk.tasks.callers_first = state.callers_for(key);
+    }
+    let Some(task) = task else {
+        return;
+    };
+    let spec = site.campaign(&task.campaign);
+    desk.tasks.task = Some(api::DeskTask {
+        id: task.id.to_string(),
+        campaign: task.campaign.to_string(),
+        title: spec.map_or_else(String::new, |spec| spec.title.clone()),
+        ..api::DeskTask::default()
+    });
+    if let Some(spec) = spec {
+        desk.script = spec.guide.as_ref().and_then(|name| script(site, name));
+        desk.outcomes.forced = spec.outcome == OutcomeRule::Forced;
+    }
+}
+
+/// Adds to the task on a desk what its row says.
+pub(crate) fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, site: &Site, id: TaskId) {
+    let (Some(shown), Some(row)) = (&mut desk.tasks.task, read_task(rows, &site.tenant, id)) else {
+        return;
+    };
+    if let Some(variant) = site
+        .campaign(&row.campaign)
+        .and_then(|spec| spec.content.variant_of(&row))
+    {
+        shown.offer.clone_from(&variant.offer);
+        desk.script = variant
+            .script
+            .as_ref()
+            .and_then(|name| script(site, name))
+            .or(desk.script.take());
+    }
+    shown.again_at = row.agreed.map(TimeMs::rfc3339);
+    shown.attempts = row.attempts.iter().map(attempt).collect();
+    shown.case = row.case.map(|case| case.to_string());
+    (shown.why, shown.consent) = (row.why, row.consent);
+}
+
+/// Leaves those tasks out of the campaigns on a desk that the agent cannot take yet: their time is still to come, or
+/// another agent has promised the call.
+pub(crate) fn leave_later_out(
+    rows: &dyn RowsRead,
+    desk: &mut api::Desk,
+    (tenant, now): (&TenantId, TimeMs),
+) {
+    if desk.tasks.campaigns.is_empty() {
+        return;
+    }
+    let own = keys::promised(tenant, &AgentId::from(desk.agent.as_str()));
+    let own = rows.scan(Table::TaskIndex, &own, None, TASKS_OF_ONE);
+    let own = own.iter().map(|(key, _)| key);
+    let own = own.filter(|key| keys::time_of(key).is_some_and(|due| due <= now));
+    let own: Vec<TaskId> = own.filter_map(|key| keys::id_of(key)).collect();
+    for campaign in &mut desk.tasks.campaigns {
+        let (list, after) = waiting_after(tenant, &campaign.name, now);
+        let later = rows.scan(Table::TaskIndex, &list, Some(after.as_slice()), TASKS_LATER);
+        let later = later.iter().filter_map(|(key, _)| keys::id_of(key));
+        let later = later.filter(|id| !own.contains(id)).count();
+        campaign.left = campaign.left.saturating_sub(count(later));
+    }
+    let mut campaigns = desk.tasks.campaigns.iter();
+    if !campaigns.any(|one| one.calling && one.left > 0) {
+        desk.can.retain(|word| word != "task_next");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use strowger_core::encoding::encode;
+    use strowger_core::ports::Row;
+
+    use super::*;
+
+    /// Two tasks of a campaign: one can be called since 5, and another one was promised by amy for then.
+    struct TwoTasks;
+
+    impl RowsRead for TwoTasks {
+        fn get(&self, _: Table, key: &[u8]) -> Option<Vec<u8>> {
+            let id = keys::id_of(key)?.0;
+            let agent = (id == 2).then_some("amy");
+            Some(encode(&json!({
+                "id": id, "tenant": "t", "campaign": "check", "number": 12_125_550_123_u64,
+                "due": 5, "agent": agent, "made_at": 0, "changed_at": 0,
+            })))
+        }
+
+        fn scan(&self, _: Table, list: &[u8], after: Option<&[u8]>, _: usize) -> Vec<Row> {
+            let tenant = TenantId::from("t");
+            let tasks = [1, 2].map(TaskId).into_iter();
+            let tasks = tasks.filter_map(|id| read_task(self, &tenant, id));
+            let mut found: Vec<Vec<u8>> = tasks.flat_map(|task| keys::index_rows(&task)).collect();
+            found.retain(|key| key.starts_with(list) && after.is_none_or(|after| &key[..] > after));
+            found.sort();
+            found.into_iter().map(|key| (key, Vec::new())).collect()
+        }
+    }
+
+    #[test]
+    fn tasks_are_due_once_their_time_has_come() {
+        let tenant = TenantId::from("t");
+        for (now, due, later) in [(4, 0, 2), (5, 2, 0)] {
+            let mut campaign = api::Campaign {
+                name: "check".to_owned(),
+                due: 2,
+                ..api::Campaign::default()
+            };
+            take_later_out(&TwoTasks, (&tenant, TimeMs(now)), &mut campaign);
+            assert_eq!((campaign.due, campaign.later), (due, later), "at {now}");
+        }
+    }
+
+    #[test]
+    fn promised_calls_are_left_for_their_agent_only() {
+        let tenant = TenantId::from("t");
+        for (agent, now, left) in [("amy", 4, 0), ("amy", 5, 2), ("bob", 5, 1)] {
+            let mut desk = api::Desk {
+                agent: agent.to_owned(),
+                can: vec!["task_next".to_owned()],
+                ..api::Desk::default()
+            };
+            desk.tasks.campaigns = vec![api::DeskCampaign {
+                name: "check".to_owned(),
+                calling: true,
+                left: 2,
+                ..api::DeskCampaign::default()
+            }];
+            leave_later_out(&TwoTasks, &mut desk, (&tenant, TimeMs(now)));
+            assert_eq!(desk.tasks.campaigns[0].left, left, "{agent} at {now}");
+            assert_eq!(desk.can.is_empty(), left == 0);
+        }
+    }
+}

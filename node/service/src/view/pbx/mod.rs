@@ -1,0 +1,91 @@
+//! Views of extensions, registrations and the dial plan.
+
+pub mod blocklist;
+pub(crate) mod destination;
+pub(crate) mod hours;
+pub mod route;
+
+pub use self::hours::{hours, hours_day};
+
+use std::collections::BTreeMap;
+
+use strowger_api as api;
+use strowger_core::pbx::forwarding::ForwardWhen;
+use strowger_core::state::State;
+
+use super::count;
+
+/// Registered contacts.
+pub fn registrations_count(state: &State) -> u64 {
+    count(
+        state
+            .registrations
+            .values()
+            .map(|row| row.bindings.len())
+            .sum(),
+    )
+}
+
+/// Extensions of all sites.
+pub fn extensions(state: &State) -> Vec<api::ExtensionInfo> {
+    let mut agents: BTreeMap<(&str, &str), Vec<String>> = BTreeMap::new();
+    for agent in state.agents.values() {
+        if let Some(extension) = &agent.extension {
+            let station = (agent.tenant.as_str(), extension.as_str());
+            agents
+                .entry(station)
+                .or_default()
+                .push(agent.id.to_string());
+        }
+    }
+    let sites = state.sites.iter();
+    sites
+        .flat_map(|(tenant, row)| {
+            let all = row.site.extensions.iter();
+            all.map(move |one| (tenant, row, one))
+        })
+        .map(|(tenant, row, (extension, spec))| {
+            let key = (tenant.clone(), extension.clone());
+            let forwarding = state.forwarding.get(&key);
+            let forwards = ForwardWhen::ALL.into_iter().filter_map(|when| {
+                let to = forwarding?.to(when)?;
+                Some((when.as_str().to_owned(), to.to_owned()))
+            });
+            let unanswered = forwarding.filter(|row| row.no_answer.is_some());
+            api::ExtensionInfo {
+                forwards: forwards.collect(),
+                no_answer_ms: unanswered.map(|row| row.no_answer_ms),
+                do_not_disturb: forwarding.is_some_and(|row| row.do_not_disturb),
+                // Events tell that, not the state.
+                refused: None,
+                extension: extension.to_string(),
+                name: spec.name.clone(),
+                imported: row.site.imported.contains(extension),
+                contact: spec.contact.clone(),
+                registrations: state
+                    .registrations
+                    .get(&key)
+                    .map_or(0, |row| count(row.bindings.len())),
+                agents: agents
+                    .remove(&(tenant.as_str(), extension.as_str()))
+                    .unwrap_or_default(),
+            }
+        })
+        .collect()
+}
+
+/// Registered contacts.
+pub fn registrations(state: &State) -> Vec<api::Registration> {
+    let rows = state.registrations.values();
+    rows.flat_map(|row| row.bindings.iter().map(move |binding| (row, binding)))
+        .map(|(row, binding)| api::Registration {
+            extension: row.extension.to_string(),
+            contact: binding.contact.clone(),
+            transport: binding.flow.transport.as_str().to_owned(),
+            node: state
+                .holder(binding.flow.local.ip())
+                .map(|node| node.to_string()),
+            expires_at: binding.expires_at.rfc3339(),
+        })
+        .collect()
+}

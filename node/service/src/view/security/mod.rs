@@ -1,0 +1,3 @@
+//! Authentication, authorisation and fraud limits.
+
+pub mod limits;

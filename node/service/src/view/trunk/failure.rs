@@ -1,0 +1,31 @@
+//! Says which trunk failed a call and why, since the caller's status alone looks like a local restriction.
+
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::call::{Cause, Desired, Disposition, LegRole};
+use strowger_core::trunk::UNREACHABLE;
+use strowger_sip::message::reason_phrase;
+
+/// `None` unless the call's last leg failed at a trunk.
+pub(crate) fn of(row: &CdrRow) -> Option<String> {
+    let leg = row
+        .legs
+        .last()
+        .filter(|leg| leg.answered_at.is_none() && leg.want == Desired::Alert)?;
+    let LegRole::Trunk(trunk, _) = &leg.role else {
+        return None;
+    };
+    let cause = leg
+        .cause
+        .filter(|_| row.disposition != Disposition::NodeLost)?;
+    let why = match cause.status {
+        _ if cause == UNREACHABLE => "is unreachable".to_owned(),
+        // No INVITE was sent.
+        _ if leg.sip_call_id.is_empty() => return None,
+        _ if cause == Cause::SILENCE => "did not respond".to_owned(),
+        ..300 | 487 => return None,
+        status @ 300..=399 => format!("redirected to a target that is not allowed ({status})"),
+        status @ (401 | 407) => format!("rejected the credentials ({status})"),
+        status => format!("responded {status} {}", reason_phrase(status)),
+    };
+    Some(format!("trunk {trunk} {}", why.trim_end()))
+}

@@ -1,0 +1,52 @@
+//! Views of trunks.
+
+pub(crate) mod failure;
+
+use strowger_api as api;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_core::trunk::TrunkRow;
+
+use super::count;
+
+/// Trunks, with the channels occupied by live calls and by orphaned legs.
+pub fn trunks(state: &State) -> Vec<api::Trunk> {
+    let sites = state.sites.iter();
+    sites
+        .flat_map(|(tenant, row)| row.site.trunks.iter().map(move |trunk| (tenant, trunk)))
+        .map(|(tenant, (name, spec))| {
+            let key = (tenant.clone(), name.clone());
+            let row = state.trunks.get(&key);
+            let total = |count: fn(&TrunkRow) -> u64| row.map_or(0, count);
+            let registration = row.and_then(|row| row.registration.as_ref());
+            let address = state.carrier_address(&key);
+            let address = address.filter(|_| registration.is_some_and(|known| known.is_up));
+            api::Trunk {
+                name: name.to_string(),
+                channels: u64::from(spec.channels),
+                in_use: count(state.channels_in_use(&key)),
+                peak: total(|row| u64::from(row.peak)),
+                state: state.trunk_state(&key).as_str().to_owned(),
+                answer: registration.map(|known| known.answer.clone()),
+                registered: address.map(|address| address.to_string()),
+                off: row.is_some_and(|row| row.is_off),
+                destinations: spec
+                    .destinations
+                    .iter()
+                    .map(|to| api::Destination {
+                        uri: to.what.clone(),
+                        state: state.destination_reach(&key, &to.what).as_str().to_owned(),
+                        // Known to the node, not to the state.
+                        addresses: Vec::new(),
+                    })
+                    .collect(),
+                peak_at: row.and_then(|row| row.peak_at).map(TimeMs::rfc3339),
+                releasing: count(state.channels_releasing(&key)),
+                cps: u64::from(spec.cps),
+                seized: total(|row| row.seized),
+                refused: total(|row| row.refused),
+                doubtful: total(|row| row.doubtful),
+            }
+        })
+        .collect()
+}
