@@ -35,6 +35,7 @@ pub mod named;
 mod network;
 mod nodes;
 mod operators;
+pub mod ops;
 mod outages;
 mod phones;
 mod planning;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strowger_api as api;
+use strowger_api::ops::{self, Operation};
 use strowger_core::ids::Extension;
 use strowger_core::security::access::Author;
 use strowger_platform::fault::{Fault, code};
@@ -38,7 +39,8 @@ impl Cti {
     ) -> Result<Session, Refused> {
         self.context.check_available()?;
         let bearer = login::with_token(&self.context, token, connection.source)?;
-        self.context.permit(&bearer, ("GET", "/v1/events"), &[])?;
+        self.context
+            .permit(&bearer, route(ops::events::OPERATION), &[])?;
         let slot = self.sessions.take(bearer.name.clone());
         let slot = slot.ok_or_else(|| {
             Fault::new(
@@ -99,10 +101,10 @@ impl Session {
             .ok_or_else(|| unauthorized(REVOKED))
     }
 
-    /// Checks the role and quota as for a GET of this path.
-    pub(crate) fn permit(&self, path: &str) -> Result<Bearer, Refused> {
+    /// Checks the role and quota as for this REST operation.
+    pub(crate) fn permit(&self, operation: &Operation) -> Result<Bearer, Refused> {
         let bearer = self.bearer()?;
-        self.cti.context.permit(&bearer, ("GET", path), &[])?;
+        self.cti.context.permit(&bearer, route(operation), &[])?;
         Ok(bearer)
     }
 
@@ -142,7 +144,7 @@ impl Session {
         let applied = self.cti.hub.feed.outcome(id.clone());
         let outcome = self
             .request(
-                ("POST", "/v1/commands"),
+                ops::command::OPERATION,
                 &[],
                 self.cti.handlers.command,
                 api::Command { id, action },
@@ -155,7 +157,7 @@ impl Session {
 
     pub(crate) async fn start_loan(&self, loan: api::NewLoan) -> Result<(), Refused> {
         self.request(
-            ("POST", "/v1/loans"),
+            ops::queue_add_agent::OPERATION,
             &[],
             self.cti.handlers.start_loan,
             loan,
@@ -169,7 +171,7 @@ impl Session {
             ("agent".to_owned(), agent.clone()),
         ];
         self.request(
-            ("DELETE", "/v1/loans/{queue}/{agent}"),
+            ops::queue_remove_agent::OPERATION,
             &named,
             self.cti.handlers.end_loan,
             (queue, agent),
@@ -179,13 +181,13 @@ impl Session {
 
     async fn request<I, O>(
         &self,
-        route: (&str, &str),
+        operation: &Operation,
         named: &[(String, String)],
         handler: Handler<I, O>,
         input: I,
     ) -> Result<O, Refused> {
         let bearer = self.bearer()?;
-        let deed = self.cti.context.permit(&bearer, route, named)?;
+        let deed = self.cti.context.permit(&bearer, route(operation), named)?;
         let mask = bearer.mask.clone();
         let handled = within(bearer, deed, handler(Arc::clone(&self.cti.context), input));
         catch_read_error(handled).await?.map_err(|mut refused| {
@@ -193,4 +195,8 @@ impl Session {
             refused
         })
     }
+}
+
+fn route(operation: &Operation) -> (&str, &str) {
+    (operation.method, operation.path)
 }

@@ -2,6 +2,7 @@
 //! beginning of one. Here such a word becomes the id, for all lists of the interface.
 
 use strowger_api::named::{Known, Meant, choices};
+use strowger_api::ops;
 use strowger_core::crm::merge::present_id;
 use strowger_core::crm::rules::customers::{customers_with, read_customer};
 use strowger_core::ids::{AgentId, CustomerId};
@@ -14,7 +15,7 @@ use super::NodeContext;
 use crate::crm::customers::{by_name, desk, reading};
 use crate::error::Refused;
 use crate::security::access_scope::AccessScope;
-use crate::security::permissions;
+use crate::security::permissions::Permissions;
 use crate::security::principal::{Bearer, scope};
 use crate::{limits, view};
 
@@ -116,8 +117,7 @@ pub async fn customer(
         return Ok(None);
     };
     let (bearer, id) = (Bearer::present()?, CustomerId::from(word));
-    let may_list = permissions::of_request("GET", "/v1/customers")
-        .any(|one| one.permits(bearer.role, &bearer.scope));
+    let may_list = ops::customer_list::OPERATION.permits(bearer.role, &bearer.scope);
     if !may_list {
         return Ok(Some(id));
     }

@@ -20,6 +20,7 @@ use std::collections::BTreeMap;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, Zoned};
 use serde::de::DeserializeOwned;
+pub use strowger_api::ops::{By, Of};
 use strowger_api::{Figures, PauseTime, WaitClass};
 use strowger_core::acd::agent::AgentRow;
 use strowger_core::ids::{AgentId, ClientName, QueueName, TenantId};
@@ -32,65 +33,6 @@ use strowger_core::statistics::tally::{
     quarter_of, wait_bound_ms,
 };
 use strowger_core::time::TimeMs;
-
-/// What statistics are grouped by.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize, utoipa::ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum Of {
-    /// Each queue.
-    #[default]
-    Queue,
-    /// Each agent.
-    Agent,
-    /// Each team.
-    Team,
-    /// Each client: the sum of its queues.
-    Client,
-    /// Each VIP tier with a wait target. A call is counted when its wait ends.
-    Tier,
-    /// Each tenant.
-    Tenant,
-    /// Each IVR menu or flow in which calls start.
-    Ivr,
-    /// Each digital channel of each queue, named like `chat:sales`.
-    Channel,
-    /// Each digital channel of each agent, named like `chat:amy`.
-    AgentChannel,
-}
-
-impl Of {
-    /// Its name in the interface.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Queue => "queue",
-            Self::Agent => "agent",
-            Self::Team => "team",
-            Self::Client => "client",
-            Self::Tier => "tier",
-            Self::Ivr => "ivr",
-            Self::Channel => "channel",
-            Self::AgentChannel => "agent_channel",
-            Self::Tenant => "tenant",
-        }
-    }
-}
-
-/// Interval length.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize, utoipa::ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum By {
-    /// 15 minutes.
-    #[default]
-    Quarter,
-    /// An hour.
-    Hour,
-    /// A day in the tenant's time zone.
-    Day,
-    /// A month in the tenant's time zone.
-    Month,
-    /// The entire requested range as one interval, starting on a 15-minute boundary.
-    Whole,
-}
 
 /// How the service level of a group is computed: the formula and target its queues share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use jiff::tz::TimeZone;
-use serde::Deserialize;
 use strowger_api::QualityScores;
+use strowger_api::ops::ScoresBy;
 use strowger_core::ports::RowsRead;
 use strowger_core::quality::score::{ScoreRow, ScoreSum, scores};
 use strowger_core::site::Site;
@@ -12,33 +12,6 @@ use strowger_core::statistics::tally::Subject;
 use strowger_core::time::TimeMs;
 
 use crate::{Of, Source, Wanted, bounds, written};
-
-/// What scores are grouped by.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, utoipa::ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum ScoresBy {
-    /// The agent.
-    #[default]
-    Agent,
-    /// The agent's current team.
-    Team,
-    /// The queue.
-    Queue,
-    /// The client.
-    Client,
-    /// The channel.
-    Channel,
-    /// The scorecard.
-    Scorecard,
-    /// The criterion, as `SCORECARD/NAME`.
-    Criterion,
-    /// The reviewer.
-    Reviewer,
-    /// The local day of scoring.
-    Day,
-    /// One row for all.
-    Total,
-}
 
 /// The totals of each group, by name.
 pub fn grouped(

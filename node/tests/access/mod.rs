@@ -5,12 +5,13 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use strowger_api::ops::{Grant, Operation};
 use strowger_core::call::{Caller, Cause, Codec, LegRole};
 use strowger_core::ids::{CallId, LegId, NodeId, QueueName};
 use strowger_core::security::access::{Author, Role};
 use strowger_core::state::command::{CallArrived, Command, Given, Observation, Reply};
 use strowger_service::security::access_scope::AccessScope;
-use strowger_service::security::permissions::{Grant, OPERATIONS, Operation};
+use strowger_service::security::permissions::{self, Permissions};
 use strowger_telephony::signalling::auto_answer;
 use tokio_tungstenite::tungstenite::Message;
 
@@ -244,7 +245,7 @@ async fn every_role_may_use_what_the_table_says() {
         let token = bench.token(wish.clone()).await;
         // A backup is no text.
         let is_text = |one: &&Operation| role != Role::Admin || one.name != "backup";
-        for operation in OPERATIONS.iter().filter(is_text) {
+        for operation in permissions::all().filter(is_text) {
             // Metrics are open on this machine, and the customer is none of a live call.
             let is_open = operation.path == "/metrics";
             let is_hidden = operation.name == "customer show" && scope != AccessScope::Everything;
@@ -260,7 +261,7 @@ async fn every_role_may_use_what_the_table_says() {
             }
         }
     }
-    for operation in OPERATIONS.iter().filter(|one| one.path != "/metrics") {
+    for operation in permissions::all().filter(|one| one.path != "/metrics") {
         let (path, body) = request(operation);
         let (status, code) = bench.status("wrong", operation.method, &path, &body).await;
         assert_eq!((status, code.as_str()), (401, "SW0601"), "{path}");
@@ -276,7 +277,7 @@ async fn every_role_may_use_what_the_table_says() {
 
 #[test]
 fn only_agents_have_grants_of_their_own() {
-    for one in OPERATIONS {
+    for one in permissions::all() {
         for role in [Role::Supervisor, Role::Reader] {
             assert_ne!(one.grant(role), Grant::Own, "{one:?}");
         }

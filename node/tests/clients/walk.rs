@@ -4,6 +4,7 @@
 //! and events. A new kind of object needs an instance in `populate`.
 
 use serde_json::{Value, json};
+use strowger_api::ops::Operation;
 use strowger_core::call::{Cause, LegRole};
 use strowger_core::ids::CallId;
 use strowger_core::operations::event::{self, EventRow};
@@ -11,7 +12,7 @@ use strowger_core::operations::event_types::{EVENT_TYPES, fields};
 use strowger_core::state::command::Observation;
 use strowger_core::time::TimeMs;
 use strowger_service::security::access_scope::Watch;
-use strowger_service::security::permissions::{OPERATIONS, Operation};
+use strowger_service::security::permissions::{self, Permissions};
 
 use crate::access::answered;
 use crate::{Bench, text_at};
@@ -398,7 +399,7 @@ async fn no_operation_reads_or_changes_another_clients_data() {
     let mut violations = Vec::new();
     for token in walk.tokens().await {
         // Metrics are public on loopback.
-        for operation in OPERATIONS.iter().filter(|one| one.path != "/metrics") {
+        for operation in permissions::all().filter(|one| one.path != "/metrics") {
             violations.extend(walk.attempt(&token, operation).await);
         }
     }
@@ -413,7 +414,7 @@ async fn no_operation_reads_or_changes_another_clients_data() {
                 .iter()
                 .any(|kind| path.contains(kind))
         };
-        for operation in OPERATIONS.iter().filter(|one| is_core(one.path)) {
+        for operation in permissions::all().filter(|one| is_core(one.path)) {
             violations.extend(walk.attempt(&token, operation).await);
         }
     }

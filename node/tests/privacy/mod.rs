@@ -11,7 +11,7 @@ use strowger_core::security::ban::{Offence, Suspect};
 use strowger_core::state::command::{CallArrived, Command, Reply};
 use strowger_platform::masking::Mask;
 use strowger_service::security::access_scope::AccessScope;
-use strowger_service::security::permissions::OPERATIONS;
+use strowger_service::security::permissions::{self, Permissions};
 
 use super::access::{AT_WORK, answered};
 use super::desk::ended;
@@ -193,7 +193,7 @@ async fn no_operation_tells_a_hidden_number() {
         ),
     ] {
         let token = bench.token(wish).await;
-        for operation in OPERATIONS.iter().filter(|one| one.method == "GET") {
+        for operation in permissions::all().filter(|one| one.method == "GET") {
             let is_apart = ["/metrics", "/v1/events"].contains(&operation.path);
             if is_apart || !operation.permits(role, &scope) {
                 continue;
@@ -355,9 +355,8 @@ async fn agent_never_sees_a_withheld_number() {
     let mut redacted = 0;
     for step in [legs.map(answered), legs.map(ended)] {
         bench.observe(call, step.into()).await;
-        for operation in OPERATIONS
-            .iter()
-            .filter(|one| one.method == "GET" && one.path != "/v1/events")
+        for operation in
+            permissions::all().filter(|one| one.method == "GET" && one.path != "/v1/events")
         {
             let path = path_to(operation.path, [call; 2]);
             let (.., text) = bench.ask_as(Some(&token), "GET", &path, None).await;

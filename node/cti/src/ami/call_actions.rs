@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use strowger_api::{Action, LegAction};
+use strowger_api::{Action, LegAction, ops};
 
 use super::channel::{Channel, bridge_id, bridged, channels, live_channels, variables};
 use super::message::{Request, boolean};
@@ -83,7 +83,7 @@ impl Manager {
     }
 
     pub(super) fn status(&self, request: &Request, response: &mut Response) -> Outcome {
-        self.session.permit("/v1/calls")?;
+        self.session.permit(ops::call_list::OPERATION)?;
         let (calls, now) = (self.session.calls(), self.cti.context.now());
         let listed = match request.get("Channel") {
             Some(_) => vec![named(&calls, request)?],
@@ -125,7 +125,7 @@ impl Manager {
     }
 
     pub(super) fn show_channels(&self, response: &mut Response) -> Outcome {
-        self.session.permit("/v1/calls")?;
+        self.session.permit(ops::call_list::OPERATION)?;
         let (calls, now) = (self.session.calls(), self.cti.context.now());
         response.start_list("Channels will follow");
         for channel in all(&calls) {
@@ -149,7 +149,7 @@ impl Manager {
     }
 
     pub(super) fn get_variable(&self, request: &Request, response: &mut Response) -> Outcome {
-        self.session.permit("/v1/calls")?;
+        self.session.permit(ops::call_list::OPERATION)?;
         let name = request.get("Variable").ok_or("No variable specified")?;
         let value = variable(named(&self.session.calls(), request)?, name);
         response.success().put("Variable", name).put("Value", value);

@@ -1,5 +1,6 @@
 //! Extension states (hints) and endpoints.
 
+use strowger_api::ops;
 use strowger_core::ids::Extension;
 use strowger_service::security::access_scope::Thing;
 
@@ -55,7 +56,7 @@ impl Manager {
 
     /// The extensions in scope, or only one of them.
     fn presences(&self, only: Option<&str>) -> Outcome<Vec<(Extension, Presence)>> {
-        let scope = self.session.permit("/v1/calls")?.scope;
+        let scope = self.session.permit(ops::call_list::OPERATION)?.scope;
         let state = self.cti.context.state.read();
         let mut presences = Vec::new();
         for (tenant, row) in state.sites.iter() {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use strowger_api as api;
-use strowger_api::Action;
+use strowger_api::{Action, ops};
 use strowger_core::acd::agent::AgentState;
 use strowger_core::ids::QueueName;
 use strowger_core::time::TimeMs;
@@ -220,7 +220,7 @@ impl Manager {
     /// The requested queues in scope, with their statistics.
     fn queues(&self, request: &Request) -> Outcome<Vec<(api::Queue, api::Figures)>> {
         let (scope, now) = (
-            self.session.permit("/v1/queues")?.scope,
+            self.session.permit(ops::queue_list::OPERATION)?.scope,
             self.cti.context.now(),
         );
         let state = self.cti.context.state.read();

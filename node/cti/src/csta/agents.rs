@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use strowger_api::Action;
+use strowger_api::{Action, ops};
 use strowger_core::acd::agent::AgentState;
 
 use super::events::{Event, Kind};
@@ -24,7 +24,7 @@ pub(super) const KINDS: [Kind; 6] = [BUSY, LOGGED_OFF, LOGGED_ON, NOT_READY, REA
 
 impl Services {
     pub fn agent_state(&self, request: &Element) -> Response {
-        self.session.permit("/v1/agents")?;
+        self.session.permit(ops::agent_list::OPERATION)?;
         let agent = self.agent_at(self.device(request, "device")?);
         let state = agent.as_deref().and_then(state);
         let entry = Element::new("agentStateEntry")

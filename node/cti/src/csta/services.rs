@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use strowger_api::ops;
 use strowger_core::ids::{CallId, QueueName};
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::Thing;
@@ -89,7 +90,7 @@ impl Services {
     }
 
     fn start_monitor(&mut self, request: &Element) -> Response {
-        self.session.permit("/v1/events")?;
+        self.session.permit(ops::events::OPERATION)?;
         if request.find("callObject").is_some()
             || request
                 .value("monitorType")
@@ -105,7 +106,7 @@ impl Services {
     }
 
     fn snapshot_device(&self, request: &Element) -> Response {
-        self.session.permit("/v1/calls")?;
+        self.session.permit(ops::call_list::OPERATION)?;
         let device = self.device(request, "snapshotObject")?;
         let calls = self.session.calls();
         let items = calls.iter().flat_map(Call::project).filter_map(|call| {
@@ -126,7 +127,7 @@ impl Services {
     }
 
     fn snapshot_call(&self, request: &Element) -> Result<Vec<Element>, Failure> {
-        self.session.permit("/v1/calls")?;
+        self.session.permit(ops::call_list::OPERATION)?;
         let call = self.call(request, "snapshotObject")?;
         let items = call.connections.iter().map(|one| {
             Element::new("snapshotCallResponseInfo")

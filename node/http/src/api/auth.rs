@@ -10,6 +10,7 @@ use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use strowger_api::ops;
 use strowger_core::security::access::{Author, Role};
 use strowger_core::site::Shows;
 use strowger_platform::masking::Mask;
@@ -27,7 +28,7 @@ pub async fn admit(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let open = request.uri().path() == "/metrics"
+    let open = request.uri().path() == ops::metrics::OPERATION.path
         && peer.0.ip().is_loopback()
         && is_named_by_address(request.headers());
     let presented = match token(request.headers()) {

@@ -8,6 +8,7 @@ use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::Response;
 use futures_util::{StreamExt, stream};
+use strowger_api::ops;
 use strowger_service::cluster::availability::catch_read_error;
 use strowger_service::error::Refused;
 use strowger_service::{NodeContext, commit};
@@ -22,7 +23,7 @@ pub async fn gate(
     next: Next,
 ) -> Result<Response, Refused> {
     let path = request.uri().path();
-    if path == "/metrics" || path.starts_with("/health/") {
+    if path == ops::metrics::OPERATION.path || path.starts_with("/health/") {
         return Ok(next.run(request).await);
     }
     context.cluster.started().await;

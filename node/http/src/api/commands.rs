@@ -27,12 +27,12 @@ use super::outbound::tasks;
 use super::pbx::forwarding;
 use crate::limits;
 
+routes! {
+    command => command,
+}
+
 type Shared = State<Arc<NodeContext>>;
 
-/// Executes a command.
-#[utoipa::path(post, path = "/v1/commands", request_body = api::Command,
-    responses((status = 200, body = api::CommandOutcome), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn command(
     State(context): Shared,
     Body(command): Body<api::Command>,

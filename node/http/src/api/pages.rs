@@ -198,9 +198,6 @@ pub(super) fn node_addresses(context: &NodeContext) -> Vec<IpAddr> {
     nodes.into_iter().map(|(_, address)| address).collect()
 }
 
-/// Lists node addresses for API client failover, nodes that are up first. All nodes serve the REST API on the same
-/// port.
-#[utoipa::path(get, path = "/v1/nodes/addresses", responses((status = 200, body = [String])))]
 pub async fn addresses(State(context): Shared) -> Json<Vec<String>> {
     let nodes = node_addresses(&context);
     Json(nodes.iter().map(ToString::to_string).collect())

@@ -1,8 +1,9 @@
 //! The report's quality scores, by queue, agent and criterion.
 
+use strowger_api::ops::ScoresBy;
 use strowger_core::quality::score::{ScoreRow, scores};
 use strowger_document::{Cell, Section, Table};
-use strowger_statistics::quality::{ScoresBy, grouped};
+use strowger_statistics::quality::grouped;
 use strowger_statistics::written;
 
 use super::Report;

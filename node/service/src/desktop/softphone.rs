@@ -149,9 +149,6 @@ impl NodeContext {
 
 /// Issues SIP credentials for the agent desktop's WebRTC softphone on the agent's extension. They expire after a
 /// few minutes, or with the access token if sooner. The desktop renews them automatically.
-#[utoipa::path(post, path = "/v1/desk/phone",
-    responses((status = 200, body = api::DeskPhone), (status = 400, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody)))]
 pub async fn begin(
     State(context): State<Arc<NodeContext>>,
     ConnectInfo(client): ConnectInfo<SocketAddr>,

@@ -324,7 +324,6 @@ pub async fn watch_newcomers(context: Arc<NodeContext>) {
 }
 
 /// Lists active alarms, one per cause, most severe first.
-#[utoipa::path(get, path = "/v1/alarms", responses((status = 200, body = [api::Alarm])))]
 pub async fn list(
     State(context): State<Arc<NodeContext>>,
 ) -> Result<Json<Vec<api::Alarm>>, Refused> {
@@ -334,8 +333,6 @@ pub async fn list(
 }
 
 /// Acknowledges the active alarms with a code, until they clear, spread or change severity.
-#[utoipa::path(post, path = "/v1/alarms/{code}/acknowledge", params(("code" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn acknowledge(
     State(context): State<Arc<NodeContext>>,
     Path(code): Path<String>,

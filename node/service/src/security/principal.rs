@@ -11,6 +11,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde_json::Value;
 use strowger_api as api;
+use strowger_api::ops::{self, Operation};
 use strowger_core::ids::{AgentId, CallId, TokenId};
 use strowger_core::limits::TOKENS;
 use strowger_core::security::access::{ADMIN, Author, Role, TokenRow};
@@ -21,7 +22,7 @@ use strowger_platform::masking::Mask;
 use strowger_platform::secrets::is_secret;
 
 use super::access_scope::{AccessScope, Thing};
-use super::permissions::{self, Operation};
+use super::permissions::{self, Permissions};
 use crate::NodeContext;
 use crate::clients::is_suspended;
 use crate::error::Refused;
@@ -241,7 +242,7 @@ impl NodeContext {
         (method, path): (&str, &str),
         named: &[(String, String)],
     ) -> Result<Deed, Refused> {
-        if path != "/v1/logout" {
+        if path != ops::logout::OPERATION.path {
             self.count_request(bearer)?;
             self.check_suspension(bearer)?;
         }

@@ -6,8 +6,8 @@ use axum::Json;
 use axum::body::Bytes;
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::AgentQuery;
 use strowger_service::acd::board_cache::Asked;
 use strowger_service::commit::defect;
 use strowger_service::crm::customer_names;
@@ -23,19 +23,9 @@ use crate::api::named::one;
 type Shared = State<Arc<NodeContext>>;
 type One<T> = Result<Json<T>, Refused>;
 
-/// Agent filters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct SomeAgents {
-    /// Filter by queue name or name prefix.
-    queue: Option<String>,
-}
-
-/// Lists agents.
-#[utoipa::path(get, path = "/v1/agents", params(SomeAgents),
-    responses((status = 200, body = [api::Agent]), (status = 404, body = api::ErrorBody)))]
 pub async fn agents(
     State(context): Shared,
-    Query(some): Query<SomeAgents>,
+    Query(some): Query<AgentQuery>,
 ) -> Result<Response, Refused> {
     let queue = context.named(Of::Queue, some.queue.as_deref())?;
     let asked = Asked::by(&Bearer::present()?, queue.clone());
@@ -76,9 +66,6 @@ fn agents_seen(context: &NodeContext) -> Vec<api::Agent> {
     list
 }
 
-/// Returns an agent.
-#[utoipa::path(get, path = "/v1/agents/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::Agent), (status = 404, body = api::ErrorBody)))]
 pub async fn agent(State(context): Shared, Path(id): Path<String>) -> One<api::Agent> {
     let Json(mut agent) = one(agents_seen(&context), "agent", &id, |agent| &agent.id)?;
     customer_names::name_agents(&context, std::slice::from_mut(&mut agent)).await?;

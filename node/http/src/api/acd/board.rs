@@ -8,8 +8,8 @@ use axum::body::{Body, Bytes};
 use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::BoardQuery;
 use strowger_core::acd::abandoned::UnreachedRow;
 use strowger_core::ids::CallId;
 use strowger_service::acd::board_cache::Asked;
@@ -27,19 +27,9 @@ use strowger_statistics::channels::board_sources;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Dashboard parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Wanted {
-    /// The queue whose callers are listed. Defaults to the queue most at risk.
-    queue: Option<String>,
-}
-
-/// Returns the supervisor dashboard.
-#[utoipa::path(get, path = "/v1/board", params(Wanted),
-    responses((status = 200, body = api::Board)))]
 pub async fn show(
     State(context): Shared,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<BoardQuery>,
 ) -> Result<Response, Refused> {
     let bearer = Bearer::present()?;
     NextHour::refresh(&context);
@@ -142,8 +132,6 @@ async fn make(
     Ok(board.into())
 }
 
-/// Lists callers who abandoned a queue and have not been reached since, newest first.
-#[utoipa::path(get, path = "/v1/unreached", responses((status = 200, body = [api::Unreached])))]
 pub async fn unreached(State(context): Shared) -> Result<Json<Vec<api::Unreached>>, Refused> {
     let scope = scope();
     let mut list = {
@@ -181,8 +169,6 @@ pub(crate) fn permit_callback(context: &NodeContext, action: &api::Action) -> Re
 
 type One<T> = Result<Json<T>, Refused>;
 
-/// Returns the supervisor overview.
-#[utoipa::path(get, path = "/v1/overview", responses((status = 200, body = api::Overview)))]
 pub async fn overview(State(context): Shared) -> One<api::Overview> {
     let scope = scope();
     let (now, mut alarms) = (context.now(), context.alarms(&scope));

@@ -19,8 +19,6 @@ use crate::limits;
 type Shared = State<Arc<NodeContext>>;
 type One<T> = Result<Json<T>, Refused>;
 
-/// Lists pending callbacks.
-#[utoipa::path(get, path = "/v1/callbacks", responses((status = 200, body = [api::Callback])))]
 pub async fn callbacks(State(context): Shared) -> One<Vec<api::Callback>> {
     let mut list = {
         let (scope, state) = (scope(), context.state.read());
@@ -42,10 +40,6 @@ pub(crate) fn callback_named(id: &str) -> Result<CallId, Refused> {
         .map_err(|_| Refused::not_found(format!("callback {id}")))
 }
 
-/// Cancels a callback, including any attempt in progress.
-#[utoipa::path(delete, path = "/v1/callbacks/{id}", params(("id" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn withdraw(
     State(context): Shared,
     Path(id): Path<String>,

@@ -16,10 +16,6 @@ use strowger_service::{NodeContext, tenant, view};
 
 use crate::limits;
 
-/// Lends an agent to a queue, or renews the loan. The queue's skill requirements are waived. Returns the queue.
-#[utoipa::path(post, path = "/v1/loans", request_body = api::NewLoan,
-    responses((status = 200, body = api::Queue), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody)))]
 pub async fn start_loan(
     State(context): State<Arc<NodeContext>>,
     Body(loan): Body<api::NewLoan>,
@@ -57,10 +53,6 @@ pub async fn start_loan(
     change(&context, &queue, &agent, Some(for_s * 1_000)).await
 }
 
-/// Ends a loan early; an active call continues. Returns the queue.
-#[utoipa::path(delete, path = "/v1/loans/{queue}/{agent}",
-    params(("queue" = String, Path, description = "Queue name"), ("agent" = String, Path, description = "Agent ID")),
-    responses((status = 200, body = api::Queue), (status = 404, body = api::ErrorBody)))]
 pub async fn end_loan(
     State(context): State<Arc<NodeContext>>,
     Path((queue, agent)): Path<(String, String)>,

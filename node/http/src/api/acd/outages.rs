@@ -32,8 +32,6 @@ const DEFAULT_S: u64 = 4 * 3_600;
 /// A notice for longer than this belongs in the site configuration.
 const MAX_S: u64 = 7 * 86_400;
 
-/// Lists active outages.
-#[utoipa::path(get, path = "/v1/outages", responses((status = 200, body = [api::Outage])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::Outage>> {
     let (scope, state) = (scope(), context.state.read());
     Json(
@@ -46,10 +44,6 @@ pub async fn list(State(context): Shared) -> Json<Vec<api::Outage>> {
     )
 }
 
-/// Plays a notice to matching callers and offers them a callback. Updates the outage with the same filters.
-#[utoipa::path(post, path = "/v1/outages", request_body = api::NewOutage,
-    responses((status = 200, body = api::Outage), (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
 pub async fn start(
     State(context): Shared,
     Body(new): Body<api::NewOutage>,
@@ -105,9 +99,6 @@ pub async fn start(
     )))
 }
 
-/// Ends an outage and returns its final counts. Requested callbacks remain.
-#[utoipa::path(delete, path = "/v1/outages/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::Outage), (status = 404, body = api::ErrorBody)))]
 pub async fn end(
     State(context): Shared,
     Path(id): Path<String>,

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Query, State};
-use serde::Deserialize;
 use serde_json::{Value, json};
 use strowger_api as api;
+use strowger_api::ops::{CoverageQuery, ForecastQuery, ShiftQuery};
 use strowger_core::acd::shift::ShiftRow;
 use strowger_core::ports::Table;
 use strowger_core::state::command::Command;
@@ -33,51 +33,6 @@ static RUNNING: Semaphore = Semaphore::const_new(4);
 const PERIOD_DAYS_MAX: u64 = 366;
 const COVERAGE_DAYS_MAX: u64 = 31;
 
-/// Forecast parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-#[serde(deny_unknown_fields)]
-pub struct ForecastQuery {
-    /// Defaults to the sum of all queues in scope.
-    queue: Option<String>,
-    /// The first day, such as `tomorrow` or `2026-03-02`. Defaults to today.
-    from: Option<String>,
-    /// 1 to 366. Defaults to 7.
-    days: Option<u16>,
-    /// 15, 30 (default), 60 or 1440.
-    interval_min: Option<u64>,
-    /// Comma-separated dates, in addition to the site's holidays.
-    holidays: Option<String>,
-    /// Also measure the error on past weeks.
-    backtest: Option<bool>,
-}
-
-/// Selects shifts.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-#[serde(deny_unknown_fields)]
-pub struct ShiftQuery {
-    /// Up to 366 days, such as `today` (default), `next-week` or `2026-03-02..2026-03-08`.
-    period: Option<String>,
-    /// Only this queue's members.
-    queue: Option<String>,
-    /// Only this agent.
-    agent: Option<String>,
-}
-
-/// Coverage parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-#[serde(deny_unknown_fields)]
-pub struct CoverageQuery {
-    /// Up to 31 days. Defaults to today.
-    period: Option<String>,
-    /// Only the pool that contains this queue.
-    queue: Option<String>,
-    /// The share of scheduled time that is lost, from 0 (default) to below 1.
-    shrinkage: Option<f64>,
-}
-
-/// Forecasts offered calls from the queue statistics.
-#[utoipa::path(get, path = "/v1/forecast", params(ForecastQuery),
-    responses((status = 200, body = api::Forecast), (status = 409, body = api::ErrorBody)))]
 pub async fn forecast_calls(
     State(context): Shared,
     Query(query): Query<ForecastQuery>,
@@ -118,23 +73,16 @@ pub async fn forecast_calls(
     .await
 }
 
-/// Lists the shifts that start in a period.
-#[utoipa::path(get, path = "/v1/shifts", params(ShiftQuery), responses((status = 200, body = [api::Shift])))]
 pub async fn list_shifts(
     State(context): Shared,
     Query(query): Query<ShiftQuery>,
 ) -> Result<Json<Vec<api::Shift>>, Refused> {
     plan(&context, move |planner| {
-        query
-            .apply(planner)
-            .map(|period| Json(planner.shifts(period)))
+        select_shifts(&query, planner).map(|period| Json(planner.shifts(period)))
     })
     .await
 }
 
-/// Imports shifts: all of them, or none.
-#[utoipa::path(post, path = "/v1/shifts", request_body = api::ShiftImport,
-    responses((status = 200, body = api::ShiftsImported), (status = 422, body = api::ErrorBody)))]
 pub async fn import_shifts(
     State(context): Shared,
     Body(import): Body<api::ShiftImport>,
@@ -147,8 +95,6 @@ pub async fn import_shifts(
     Ok(Json(summary))
 }
 
-/// Removes the shifts that start in a period, which is required.
-#[utoipa::path(delete, path = "/v1/shifts", params(ShiftQuery), responses((status = 200), (status = 400, body = api::ErrorBody)))]
 pub async fn remove_shifts(
     State(context): Shared,
     Query(query): Query<ShiftQuery>,
@@ -161,9 +107,7 @@ pub async fn remove_shifts(
         ));
     }
     let mut rows = plan(&context, move |planner| {
-        query
-            .apply(planner)
-            .map(|period| planner.shift_rows(period))
+        select_shifts(&query, planner).map(|period| planner.shift_rows(period))
     })
     .await?;
     let count = rows.len();
@@ -180,8 +124,6 @@ pub async fn remove_shifts(
     Ok(Json(json!({ "removed": count })))
 }
 
-/// Compares scheduled agents with the forecast need.
-#[utoipa::path(get, path = "/v1/shifts/coverage", params(CoverageQuery), responses((status = 200, body = api::Coverage)))]
 pub async fn shift_coverage(
     State(context): Shared,
     Query(query): Query<CoverageQuery>,
@@ -202,26 +144,21 @@ pub async fn shift_coverage(
     .await
 }
 
-/// Lists each agent's schedule adherence in a period, with the live status.
-#[utoipa::path(get, path = "/v1/shifts/adherence", params(ShiftQuery), responses((status = 200, body = [api::Adherence])))]
 pub async fn shift_adherence(
     State(context): Shared,
     Query(query): Query<ShiftQuery>,
 ) -> Result<Json<Vec<api::Adherence>>, Refused> {
     plan(&context, move |planner| {
-        query
-            .apply(planner)
+        select_shifts(&query, planner)
             .and_then(|period| planner.adherence(period))
             .map(Json)
     })
     .await
 }
 
-impl ShiftQuery {
-    fn apply(&self, planner: &mut Planner<'_>) -> Result<Period, Refused> {
-        planner.select(self.queue.as_deref(), self.agent.as_deref())?;
-        planner.period(self.period.as_deref(), PERIOD_DAYS_MAX)
-    }
+fn select_shifts(query: &ShiftQuery, planner: &mut Planner<'_>) -> Result<Period, Refused> {
+    planner.select(query.queue.as_deref(), query.agent.as_deref())?;
+    planner.period(query.period.as_deref(), PERIOD_DAYS_MAX)
 }
 
 /// Runs `work` on a blocking thread, within the request's scope.

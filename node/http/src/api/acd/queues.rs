@@ -15,8 +15,6 @@ use crate::api::named::one;
 type Shared = State<Arc<NodeContext>>;
 type One<T> = Result<Json<T>, Refused>;
 
-/// Lists queues.
-#[utoipa::path(get, path = "/v1/queues", responses((status = 200, body = [api::Queue])))]
 pub async fn queues(State(context): Shared) -> Json<Vec<api::Queue>> {
     Json(queues_seen(&context))
 }
@@ -30,9 +28,6 @@ fn queues_seen(context: &NodeContext) -> Vec<api::Queue> {
     list
 }
 
-/// Returns a queue.
-#[utoipa::path(get, path = "/v1/queues/{name}", params(("name" = String, Path)),
-    responses((status = 200, body = api::Queue), (status = 404, body = api::ErrorBody)))]
 pub async fn queue(State(context): Shared, Path(name): Path<String>) -> One<api::Queue> {
     one(queues_seen(&context), "queue", &name, |queue| &queue.name)
 }

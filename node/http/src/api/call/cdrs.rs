@@ -14,8 +14,8 @@ use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use jiff::tz::TimeZone;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::CdrQuery;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::{AgentId, CallId, CdrId, ClientName};
 use strowger_core::ports::Table;
@@ -42,65 +42,6 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// CDR filters.
-#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
-pub struct Asked {
-    /// Only CDRs after this cursor, oldest first.
-    after: Option<String>,
-    /// Page size. Default 100.
-    limit: Option<usize>,
-    /// Number of most recent CDRs, newest first.
-    last: Option<usize>,
-    /// With `last`: only CDRs before this cursor.
-    before: Option<String>,
-    /// Calls started at or after this time: RFC 3339, or a date (`2026-11-22`) or time (`2026-11-22 09:00`) in the
-    /// tenant's time zone.
-    from: Option<String>,
-    /// Calls started before this time. Does not match calls longer than a day.
-    to: Option<String>,
-    /// Calls from, to or via this number.
-    number: Option<String>,
-    /// Filter by queue name or name prefix.
-    queue: Option<String>,
-    /// Calls answered by or offered to this agent: id or name, or a prefix of either.
-    agent: Option<String>,
-    /// Calls answered by or offered to this team's current members.
-    team: Option<String>,
-    /// Filter by customer id, number or name.
-    customer: Option<String>,
-    /// Only abandoned calls.
-    gave_up: Option<bool>,
-    /// Inbound and outbound calls on this trunk.
-    trunk: Option<String>,
-    /// Filter by client.
-    client: Option<String>,
-    /// Drill-down: calls counted in this statistic, such as `abandoned` or `answered_late`. The queue, agent,
-    /// `from` and `to` filters then apply to the counted event.
-    counted: Option<String>,
-    /// Calls with this outcome or one of its sub-outcomes. With `counted=outcomes`, the calls counted for it in
-    /// statistics.
-    outcome: Option<String>,
-    /// Calls on the statement of `client` for this month, such as `2026-11`, by end time.
-    month: Option<String>,
-    /// With `month`: only calls counted in this statement item, such as `contacts`.
-    statement: Option<String>,
-    /// Up to ten words that must each match part of a number, customer, agent, queue or outcome. A date, `today`
-    /// or `yesterday` selects that day.
-    search: Option<String>,
-    /// Calls placed for this campaign.
-    campaign: Option<String>,
-    /// Calls that started in this IVR entry point, such as `menu:main`.
-    ivr: Option<String>,
-    /// Calls that counted against this target; without `from` and `to`, in the check behind its state.
-    target: Option<String>,
-    /// Calls of this canary's candidate that counted against a target in the current run.
-    canary: Option<String>,
-    /// Calls of customers currently in this segment.
-    segment: Option<String>,
-    /// Calls whose cases or lead name this product id.
-    product: Option<String>,
-}
-
 /// A search that has not begun yet.
 struct Wanted {
     filter: Filter,
@@ -110,10 +51,10 @@ struct Wanted {
     timezone: String,
 }
 
-/// Lists call detail records (CDRs), oldest first, or the most recent with `last`.
-#[utoipa::path(get, path = "/v1/cdrs", params(Asked),
-    responses((status = 200, body = [api::Cdr]), (status = 400, body = api::ErrorBody)))]
-pub async fn cdrs(State(context): Shared, Query(asked): Query<Asked>) -> Result<Response, Refused> {
+pub async fn cdrs(
+    State(context): Shared,
+    Query(asked): Query<CdrQuery>,
+) -> Result<Response, Refused> {
     let Wanted {
         filter,
         order,
@@ -161,12 +102,9 @@ fn shown(scope: &AccessScope, key: &[u8], row: &CdrRow) -> api::Cdr {
         .redact(view::call::cdr(key, row))
 }
 
-/// Returns a page of CDRs with the cursor for the next page.
-#[utoipa::path(get, path = "/v1/cdrs/page", params(Asked),
-    responses((status = 200, body = api::CdrPage), (status = 400, body = api::ErrorBody)))]
 pub async fn page(
     State(context): Shared,
-    Query(asked): Query<Asked>,
+    Query(asked): Query<CdrQuery>,
 ) -> Result<Json<api::CdrPage>, Refused> {
     let wanted = wanted(&context, &asked).await?;
     let rows = context.cluster.rows();
@@ -187,9 +125,6 @@ pub async fn page(
     Ok(Json(page))
 }
 
-/// Returns a CDR by call id or CDR id.
-#[utoipa::path(get, path = "/v1/cdrs/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::Cdr), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path(id): Path<String>,
@@ -228,7 +163,7 @@ fn missing(context: &NodeContext, id: &str, call: Option<CallId>) -> Refused {
 }
 
 /// The calls of a statement that a request means, if it means one.
-async fn excerpt(context: &NodeContext, asked: &Asked) -> Result<Option<Arc<Excerpt>>, Refused> {
+async fn excerpt(context: &NodeContext, asked: &CdrQuery) -> Result<Option<Arc<Excerpt>>, Refused> {
     let figure = asked.statement.as_deref().map(|name| {
         StatementFigure::named(name).ok_or_else(|| {
             let all = StatementFigure::ALL.map(StatementFigure::as_str).join(", ");
@@ -253,7 +188,7 @@ async fn excerpt(context: &NodeContext, asked: &Asked) -> Result<Option<Arc<Exce
     Ok(Some(Arc::new(excerpt)))
 }
 
-async fn wanted(context: &NodeContext, asked: &Asked) -> Result<Wanted, Refused> {
+async fn wanted(context: &NodeContext, asked: &CdrQuery) -> Result<Wanted, Refused> {
     let statement = excerpt(context, asked).await?;
     let customer = filters::customer(context, asked.customer.as_deref()).await?;
     let (zone, site) = (zone(context), site(context));
@@ -326,7 +261,7 @@ pub(crate) fn zone(context: &NodeContext) -> TimeZone {
 }
 
 /// Adds the free-text search and the drill-down filters of reports.
-fn add_facets(context: &NodeContext, asked: &Asked, filter: &mut Filter) -> Result<(), Refused> {
+fn add_facets(context: &NodeContext, asked: &CdrQuery, filter: &mut Filter) -> Result<(), Refused> {
     let (bearer, zone) = (Bearer::present()?, zone(context));
     if asked.segment.is_some() && !bearer.sees_names() {
         return Err(context.forbid(

@@ -10,7 +10,7 @@ use axum::extract::{Query, State};
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
 use jiff::tz::TimeZone;
-use strowger_api::Cdr;
+use strowger_api::{Cdr, ops};
 use strowger_core::ids::AgentId;
 use strowger_core::ivr::speech::Language;
 use strowger_document::{Cell, Document, Field, Form, Section, Table};
@@ -18,7 +18,7 @@ use strowger_reporting::format::{NONE, duration, translator, url};
 use strowger_service::commit::defect;
 use strowger_service::error::Refused;
 use strowger_service::security::access_scope::Thing;
-use strowger_service::security::permissions;
+use strowger_service::security::permissions::Permissions;
 use strowger_service::security::principal::Bearer;
 use strowger_service::{NodeContext, view};
 
@@ -29,7 +29,7 @@ use crate::limits;
 
 type Parameters = BTreeMap<String, String>;
 
-const PATH: &str = "/reports/calls";
+const PATH: &str = ops::call_history_page::OPERATION.path;
 /// Parameters that the subtitle does not repeat.
 const UNLISTED: [&str; 5] = ["search", "from", "to", "language", "before"];
 
@@ -225,13 +225,12 @@ fn row(
     language: Language,
 ) -> Vec<Cell> {
     let text = |text: Option<&str>| Cell::new(text.unwrap_or(NONE));
-    let mut playback = permissions::of_request("GET", "/v1/recordings/{id}/sound");
     let is_playable = !call.recordings.is_empty()
-        && playback.any(|one| one.permits(bearer.role, &bearer.scope))
+        && ops::recording_export::OPERATION.permits(bearer.role, &bearer.scope)
         && recording::find(context, &call.call).is_ok();
     let started = local(&call.started_at, zone, "%Y-%m-%d %H:%M");
     let player = Cell {
-        audio: Some(format!("/v1/recordings/{}/sound", call.call)),
+        audio: Some(ops::recording_export(&call.call).to_string()),
         ..Cell::new(format!("{started} {}", call.from))
     };
     // A transferred call lists everyone who handled it.

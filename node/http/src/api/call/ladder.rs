@@ -53,10 +53,6 @@ fn known(context: &NodeContext, rows: &dyn RowsRead, call: CallId) -> Option<Kno
     })
 }
 
-/// Returns a call's SIP trace and routing decisions. Available after the call ends, while nodes retain its
-/// messages.
-#[utoipa::path(get, path = "/v1/calls/{id}/ladder", params(("id" = String, Path)),
-    responses((status = 200, body = api::Ladder), (status = 404, body = api::ErrorBody)))]
 pub async fn ladder(
     State(context): State<Arc<NodeContext>>,
     Path(id): Path<String>,

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::CallQuery;
 use strowger_platform::fault::{Fault, code};
 use strowger_service::crm::customer_names;
 use strowger_service::error::Refused;
@@ -19,21 +19,7 @@ use crate::api::acd::monitoring;
 type Shared = State<Arc<NodeContext>>;
 type One<T> = Result<Json<T>, Refused>;
 
-/// Live call filters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct SomeCalls {
-    /// Filter by queue name or name prefix.
-    queue: Option<String>,
-    /// Filter by agent id or name, or a prefix of either.
-    agent: Option<String>,
-    /// Filter by client.
-    client: Option<String>,
-}
-
-/// Lists live calls, oldest first.
-#[utoipa::path(get, path = "/v1/calls", params(SomeCalls),
-    responses((status = 200, body = [api::Call]), (status = 404, body = api::ErrorBody)))]
-pub async fn calls(State(context): Shared, Query(some): Query<SomeCalls>) -> One<Vec<api::Call>> {
+pub async fn calls(State(context): Shared, Query(some): Query<CallQuery>) -> One<Vec<api::Call>> {
     let wanted = [
         context.named(Of::Queue, some.queue.as_deref())?,
         context.named(Of::Agent, some.agent.as_deref())?,
@@ -58,9 +44,6 @@ pub async fn calls(State(context): Shared, Query(some): Query<SomeCalls>) -> One
     Ok(Json(list))
 }
 
-/// Returns a live call.
-#[utoipa::path(get, path = "/v1/calls/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::Call), (status = 404, body = api::ErrorBody)))]
 pub async fn call(State(context): Shared, Path(id): Path<String>) -> One<api::Call> {
     let mut call = live_call(&context, &id)?;
     customer_names::name_calls(&context, std::slice::from_mut(&mut call)).await?;

@@ -8,3 +8,15 @@ pub mod ladder;
 pub mod live;
 pub mod transfer;
 pub mod why;
+
+routes! {
+    call_list => live::calls,
+    call_show => live::call,
+    call_why => why::why,
+    call_summary => why::sentence,
+    call_ladder => ladder::ladder,
+    cdr_list => cdrs::cdrs,
+    cdr_page => cdrs::page,
+    cdr_show => cdrs::show,
+    call_history_page => history_page::page,
+}

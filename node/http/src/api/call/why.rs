@@ -35,9 +35,6 @@ fn person(
     name.unwrap_or_else(|| number.unwrap_or("An anonymous caller").to_owned())
 }
 
-/// Returns a one-sentence summary of a call or conversation.
-#[utoipa::path(get, path = "/v1/calls/{id}/sentence", params(("id" = String, Path)),
-    responses((status = 200, body = api::Sentence), (status = 404, body = api::ErrorBody)))]
 pub async fn sentence(
     State(context): State<Arc<NodeContext>>,
     Path(id): Path<String>,
@@ -91,9 +88,6 @@ pub async fn sentence(
 type Shared = State<Arc<NodeContext>>;
 type One<T> = Result<Json<T>, Refused>;
 
-/// Explains the ACD routing decisions for a call or conversation, oldest first.
-#[utoipa::path(get, path = "/v1/calls/{id}/why", params(("id" = String, Path)),
-    responses((status = 200, body = [api::Explanation]), (status = 404, body = api::ErrorBody)))]
 pub async fn why(State(context): Shared, Path(id): Path<String>) -> One<Vec<api::Explanation>> {
     if id.starts_with("int_") {
         return crate::api::conversation::why(&context, &id).await.map(Json);

@@ -19,8 +19,6 @@ use strowger_service::error::Refused;
 /// A slower node is shown as unknown.
 const TIMEOUT: Duration = Duration::from_millis(800);
 
-/// Lists the cluster's actors: trunks, queues, connectors, signed-in agents, then live calls.
-#[utoipa::path(get, path = "/v1/actors", responses((status = 200, body = [api::Actor])))]
 pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<api::Actor>> {
     let nodes: Vec<NodeId> = context
         .state
@@ -69,9 +67,6 @@ pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<api::Acto
     Json(actors.collect())
 }
 
-/// Fault injection: makes an actor panic, to rehearse its restart and the alarm. Returns its `node`.
-#[utoipa::path(post, path = "/v1/actors/{kind}/{id}/crash", params(("kind" = String, Path), ("id" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn crash(
     State(context): State<Arc<NodeContext>>,
     Path((kind, name)): Path<(String, String)>,

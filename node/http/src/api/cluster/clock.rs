@@ -16,16 +16,11 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Shows cluster time, and the time by which data expires.
-#[utoipa::path(get, path = "/v1/clock", responses((status = 200, body = api::ClusterClock)))]
 pub async fn show(State(context): Shared) -> Json<api::ClusterClock> {
     let now = context.now();
     Json(clock(&context.state.read(), now))
 }
 
-/// Confirms today's date. Data that has expired by that date is then deleted.
-#[utoipa::path(post, path = "/v1/clock/confirm", request_body = api::DateConfirmation,
-    responses((status = 200, body = api::ClusterClock), (status = 400, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn confirm(
     State(context): Shared,
     Body(body): Body<api::DateConfirmation>,

@@ -3,15 +3,17 @@
 
 use std::net::IpAddr;
 
-use axum::extract::{Request, State};
+use axum::extract::{MatchedPath, Request, State};
 use axum::http::Method;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use strowger_api::ops::{Flag, Operation};
 use strowger_core::cluster::host::Bar;
 use strowger_core::site::{Site, TakeoverMode};
 use strowger_platform::fault::{Fault, code};
 use strowger_service::NodeContext;
 use strowger_service::error::Refused;
+use strowger_service::security::permissions;
 
 /// A site file as it was sent.
 #[derive(Clone, Copy)]
@@ -88,6 +90,7 @@ pub(crate) async fn addresses_fit(
 /// and nodes are allowed, and so is another admin token: they are small, and operators need them.
 pub async fn with_room(
     State(context): State<std::sync::Arc<NodeContext>>,
+    path: MatchedPath,
     request: Request,
     next: Next,
 ) -> Response {
@@ -95,26 +98,11 @@ pub async fn with_room(
         *request.method(),
         Method::POST | Method::PUT | Method::PATCH
     );
-    let path = request.uri().path();
-    let mends = [
-        "/v1/commands",
-        "/v1/desk/phone",
-        "/v1/nodes/invite",
-        // A customer who wants no more calls gets none.
-        "/v1/optouts",
-        "/v1/site/check",
-        "/v1/tokens/renew-admin",
-    ];
-    let pauses = path.starts_with("/v1/campaigns/") && path.ends_with("/pause");
-    // Logins and their revocation must keep working.
-    let is_login = ["/v1/session/", "/v1/logout", "/v1/users/"]
-        .iter()
-        .any(|prefix| path.starts_with(prefix));
-    // Like calls, conversations in progress can be finished.
-    let finishes = path.starts_with("/v1/interactions/")
-        && (path.ends_with("/commands") || path.ends_with("/messages"));
-    let mends = pauses || finishes || is_login || mends.contains(&path);
-    if grows && !mends && !context.gauges.has_room() {
+    let is_essential = |one: &Operation| one.flags.contains(&Flag::Essential);
+    if grows
+        && !context.gauges.has_room()
+        && !permissions::of_request(request.method().as_str(), path.as_str()).any(is_essential)
+    {
         return Refused(no_room()).into_response();
     }
     next.run(request).await

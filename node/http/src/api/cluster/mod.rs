@@ -4,3 +4,15 @@ pub mod actors;
 pub mod clock;
 pub mod host_checks;
 pub mod nodes;
+
+routes! {
+    clock_show => clock::show,
+    clock_confirm => clock::confirm,
+    cluster_show => nodes::cluster,
+    actor_list => actors::list,
+    actor_crash => actors::crash,
+    node_list => nodes::nodes,
+    node_show => nodes::node,
+    node_addresses => super::pages::addresses,
+    node_invite => nodes::invite,
+}

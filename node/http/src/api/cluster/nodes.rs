@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::Invite;
 use strowger_cluster::{Liveness, MemberError};
 use strowger_core::ids::NodeId;
 use strowger_core::ports::NodeNumber;
@@ -27,8 +27,6 @@ use crate::limits;
 type Shared = State<Arc<NodeContext>>;
 type One<T> = Result<Json<T>, Refused>;
 
-/// Returns the cluster status.
-#[utoipa::path(get, path = "/v1/cluster", responses((status = 200, body = api::Cluster)))]
 pub async fn cluster(State(context): Shared) -> Json<api::Cluster> {
     let id = context.cluster.cluster_id().to_string();
     let figures = context.cluster.figures();
@@ -54,15 +52,10 @@ pub async fn cluster(State(context): Shared) -> Json<api::Cluster> {
     Json(cluster)
 }
 
-/// Lists nodes, querying each for its status.
-#[utoipa::path(get, path = "/v1/nodes", responses((status = 200, body = [api::Node])))]
 pub async fn nodes(State(context): Shared) -> Json<Vec<api::Node>> {
     Json(all_nodes(&context).await)
 }
 
-/// Returns a node.
-#[utoipa::path(get, path = "/v1/nodes/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::Node), (status = 404, body = api::ErrorBody)))]
 pub async fn node(State(context): Shared, Path(id): Path<String>) -> One<api::Node> {
     // A number alone is also a name of a node.
     let wanted = id.parse::<NodeId>().map(|node| node.to_string());
@@ -129,19 +122,6 @@ pub(crate) async fn remove(context: &NodeContext, node: NodeId) -> Result<(), Re
     }
 }
 
-/// Join token parameters.
-#[derive(Debug, Deserialize, utoipa::ToSchema)]
-pub struct Invite {
-    /// Lifetime in seconds.
-    ttl_s: u64,
-    /// Id of the new node. Defaults to the next unused id.
-    node: Option<u64>,
-}
-
-/// Creates a one-time join token.
-#[utoipa::path(post, path = "/v1/nodes/invite", request_body = Invite,
-    responses((status = 200, body = api::Invitation), (status = 409, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn invite(
     State(context): Shared,
     Body(wish): Body<Invite>,

@@ -5,8 +5,8 @@ use axum::body::{Body, to_bytes};
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::AttachmentQuery;
 use strowger_core::conversation::read;
 use strowger_core::ids::InteractionId;
 use strowger_core::limits::ATTACHMENT_BYTES;
@@ -22,36 +22,18 @@ const BINARY: &str = "application/octet-stream";
 /// Each upload holds its file in memory. Further ones wait.
 static UPLOADS: Semaphore = Semaphore::const_new(4);
 
-/// The metadata of an upload.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Upload {
-    /// The file name.
-    name: String,
-    /// The media type.
-    #[serde(rename = "type")]
-    media_type: Option<String>,
-}
-
-/// Uploads an attachment for a new conversation. It expires after a day unless this token sends it.
-#[utoipa::path(post, path = "/v1/attachments", params(Upload), request_body(content = String, content_type = "application/octet-stream"),
-    responses((status = 200, body = api::MessageAttachment), (status = 400, body = api::ErrorBody), (status = 413, body = api::ErrorBody)))]
 pub async fn upload(
     State(context): Shared,
-    Query(file): Query<Upload>,
+    Query(file): Query<AttachmentQuery>,
     body: Body,
 ) -> Result<Json<api::MessageAttachment>, Refused> {
     store(&context, None, file, body).await
 }
 
-/// Uploads an attachment for a reply or draft.
-#[utoipa::path(post, path = "/v1/interactions/{id}/attachments", params(("id" = String, Path), Upload),
-    request_body(content = String, content_type = "application/octet-stream"),
-    responses((status = 200, body = api::MessageAttachment), (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody),
-        (status = 413, body = api::ErrorBody)))]
 pub async fn attach(
     State(context): Shared,
     Path(id): Path<String>,
-    Query(file): Query<Upload>,
+    Query(file): Query<AttachmentQuery>,
     body: Body,
 ) -> Result<Json<api::MessageAttachment>, Refused> {
     let (row, bearer) = (visible(&context, &id).await?, Bearer::present()?);
@@ -64,7 +46,7 @@ pub async fn attach(
 async fn store(
     context: &NodeContext,
     id: Option<InteractionId>,
-    file: Upload,
+    file: AttachmentQuery,
     body: Body,
 ) -> Result<Json<api::MessageAttachment>, Refused> {
     context.count_change(&Bearer::present()?)?;
@@ -90,9 +72,6 @@ async fn store(
     Ok(Json(view::conversation::attachment(&stored)))
 }
 
-/// Downloads an attachment. It is never served with the sender's media type, so a browser does not run it.
-#[utoipa::path(get, path = "/v1/interactions/{id}/attachments/{attachment}", params(("id" = String, Path), ("attachment" = String, Path)),
-    responses((status = 200, content_type = "application/octet-stream"), (status = 404, body = api::ErrorBody)))]
 pub async fn download(
     State(context): Shared,
     Path((id, attachment)): Path<(String, String)>,

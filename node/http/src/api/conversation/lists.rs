@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::{ConversationQuery, InboxQuery, ProblemQuery};
 use strowger_core::conversation::{ConversationRow, Medium, Topic, read};
 use strowger_core::crm::merge::present_id;
 use strowger_core::ids::{AgentId, InteractionId};
@@ -27,102 +27,73 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// Rows read at once.
 const PAGE: usize = 256;
 
-/// Filters of conversations.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Filter {
-    /// `open` (the default), `closed`, `all`, `deferred`, `waiting`, `offered` or `active`.
-    state: Option<String>,
-    /// `chat`, `email`, `sms`, `connector` or `fax`.
-    channel: Option<String>,
-    /// An account, such as `email:support`.
-    account: Option<String>,
-    /// A queue that it has been in.
-    queue: Option<String>,
-    /// An agent who is offered it or has handled it.
-    agent: Option<String>,
-    /// A customer id.
-    customer: Option<String>,
-    /// A case id.
-    case: Option<String>,
-    /// The external party's address; a number as E.164.
-    address: Option<String>,
-    /// The last id of the previous page.
-    before: Option<String>,
-    /// The page size.
-    limit: Option<usize>,
-}
-
-impl Filter {
-    fn matches(&self, row: &ConversationRow) -> bool {
-        self.state
+fn matches_filter(query: &ConversationQuery, row: &ConversationRow) -> bool {
+    query
+        .state
+        .as_deref()
+        .is_none_or(|state| ["open", "all", row.state()].contains(&state))
+        && query
+            .channel
             .as_deref()
-            .is_none_or(|state| ["open", "all", row.state()].contains(&state))
-            && self
-                .channel
-                .as_deref()
-                .is_none_or(|name| name == row.medium().as_str())
-            && self
-                .account
-                .as_deref()
-                .is_none_or(|name| name == row.account.as_str())
-            && self
-                .queue
-                .as_deref()
-                .is_none_or(|name| row.queues.iter().any(|queue| queue.as_str() == name))
-            && self.agent.as_deref().is_none_or(|id| {
-                row.agents
-                    .iter()
-                    .chain(row.holder())
-                    .any(|agent| agent.as_str() == id)
-            })
-            && self
-                .customer
-                .as_deref()
-                .is_none_or(|id| row.customer.as_ref().is_some_and(|own| own.as_str() == id))
-            && self
-                .case
-                .as_deref()
-                .is_none_or(|id| row.case.is_some_and(|own| id.parse() == Ok(own)))
-            && self
-                .address
-                .as_deref()
-                .is_none_or(|address| address.eq_ignore_ascii_case(&row.party.address))
-    }
-
-    /// Validates the filter, and returns the id that the page begins below.
-    fn check(&self) -> Result<InteractionId, Refused> {
-        let channels = Medium::ALL.map(Medium::as_str);
-        for (name, value, valid) in [
-            ("state", &self.state, STATES.as_slice()),
-            ("channel", &self.channel, channels.as_slice()),
-        ] {
-            if let Some(value) = value.as_deref().filter(|value| !valid.contains(value)) {
-                return Err(Refused::bad_request(
-                    format!("invalid {name} \"{value}\""),
-                    &format!("use one of {}", valid.join(", ")),
-                ));
-            }
-        }
-        let before = self
-            .before
+            .is_none_or(|name| name == row.medium().as_str())
+        && query
+            .account
             .as_deref()
-            .map_or(Ok(InteractionId(u64::MAX)), str::parse::<InteractionId>);
-        before.map_err(|error| {
-            Refused::bad_request(error.to_string(), "pass the last id of the previous page")
+            .is_none_or(|name| name == row.account.as_str())
+        && query
+            .queue
+            .as_deref()
+            .is_none_or(|name| row.queues.iter().any(|queue| queue.as_str() == name))
+        && query.agent.as_deref().is_none_or(|id| {
+            row.agents
+                .iter()
+                .chain(row.holder())
+                .any(|agent| agent.as_str() == id)
         })
-    }
+        && query
+            .customer
+            .as_deref()
+            .is_none_or(|id| row.customer.as_ref().is_some_and(|own| own.as_str() == id))
+        && query
+            .case
+            .as_deref()
+            .is_none_or(|id| row.case.is_some_and(|own| id.parse() == Ok(own)))
+        && query
+            .address
+            .as_deref()
+            .is_none_or(|address| address.eq_ignore_ascii_case(&row.party.address))
 }
 
-/// Lists conversations, newest first.
-#[utoipa::path(get, path = "/v1/interactions", params(Filter),
-    responses((status = 200, body = [api::Conversation]), (status = 400, body = api::ErrorBody)))]
+/// Validates the filter, and returns the id that the page begins below.
+fn check_filter(query: &ConversationQuery) -> Result<InteractionId, Refused> {
+    let channels = Medium::ALL.map(Medium::as_str);
+    for (name, value, valid) in [
+        ("state", &query.state, STATES.as_slice()),
+        ("channel", &query.channel, channels.as_slice()),
+    ] {
+        if let Some(value) = value.as_deref().filter(|value| !valid.contains(value)) {
+            return Err(Refused::bad_request(
+                format!("invalid {name} \"{value}\""),
+                &format!("use one of {}", valid.join(", ")),
+            ));
+        }
+    }
+    let before = query
+        .before
+        .as_deref()
+        .map_or(Ok(InteractionId(u64::MAX)), str::parse::<InteractionId>);
+    before.map_err(|error| {
+        Refused::bad_request(error.to_string(), "pass the last id of the previous page")
+    })
+}
+
 pub async fn list(
     State(context): Shared,
-    Query(mut filter): Query<Filter>,
+    Query(mut filter): Query<ConversationQuery>,
 ) -> Result<Json<Vec<api::Conversation>>, Refused> {
     let (bearer, mut before, limit) = (
         Bearer::present()?,
-        filter.check()?,
+        check_filter(&filter)?,
         page_limit(filter.limit),
     );
     if filter.address.is_some() && !bearer.mask.is_open()
@@ -140,7 +111,7 @@ pub async fn list(
         );
     }
     let is_wanted =
-        |row: &ConversationRow| filter.matches(row) && bearer.scope.sees_conversation(row);
+        |row: &ConversationRow| matches_filter(&filter, row) && bearer.scope.sees_conversation(row);
     let mut found: Vec<ConversationRow> = {
         let state = context.state.read();
         state
@@ -183,20 +154,10 @@ pub async fn list(
     ))
 }
 
-/// A long poll.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Poll {
-    /// Waits up to 20 s for a `version` other than this.
-    after: Option<String>,
-}
-
-/// Returns an agent's offered and active conversations.
-#[utoipa::path(get, path = "/v1/agents/{id}/inbox", params(("id" = String, Path), Poll),
-    responses((status = 200, body = api::AgentInbox), (status = 404, body = api::ErrorBody)))]
 pub async fn inbox(
     State(context): Shared,
     Path(id): Path<String>,
-    Query(poll): Query<Poll>,
+    Query(poll): Query<InboxQuery>,
 ) -> Result<Json<api::AgentInbox>, Refused> {
     let (bearer, id, deadline) = (
         Bearer::present()?,
@@ -265,18 +226,9 @@ async fn read_inbox(
     })
 }
 
-/// The size of a list.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Limit {
-    /// The maximum number of entries.
-    limit: Option<usize>,
-}
-
-/// Lists set-aside, failed and unknown messages that nobody has retried or dismissed, newest first.
-#[utoipa::path(get, path = "/v1/message-problems", params(Limit), responses((status = 200, body = [api::MessageProblem])))]
 pub async fn problems(
     State(context): Shared,
-    Query(query): Query<Limit>,
+    Query(query): Query<ProblemQuery>,
 ) -> Result<Json<Vec<api::MessageProblem>>, Refused> {
     let (bearer, limit, shared) = (Bearer::present()?, page_limit(query.limit), context.clone());
     let found = reading(&context, move |rows| {

@@ -2,8 +2,8 @@
 
 use axum::extract::{Path, Query, State};
 use axum::{Extension, Json};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::MessageQuery;
 use strowger_core::conversation::{
     Content, ConversationAction as Action, Medium, MessageId, Outbound, Party, Sender, read,
 };
@@ -26,22 +26,10 @@ use strowger_service::{NodeContext, conversation};
 use super::{Shared, acting_agent, mask_addresses, visible, visible_case};
 use crate::limits;
 
-/// A page of a transcript.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Page {
-    /// The last sequence number of the previous page.
-    after: Option<u32>,
-    /// The page size; 200 by default. Large messages shorten a page.
-    limit: Option<usize>,
-}
-
-/// Lists a conversation's messages and internal notes, oldest first.
-#[utoipa::path(get, path = "/v1/interactions/{id}/messages", params(("id" = String, Path), Page),
-    responses((status = 200, body = [api::ConversationMessage]), (status = 404, body = api::ErrorBody)))]
 pub async fn list(
     State(context): Shared,
     Path(id): Path<String>,
-    Query(page): Query<Page>,
+    Query(page): Query<MessageQuery>,
 ) -> Result<Json<Vec<api::ConversationMessage>>, Refused> {
     let id = visible(&context, &id).await?.id;
     let mut found = conversation::messages(
@@ -60,10 +48,6 @@ pub async fn list(
     Ok(Json(found.iter().map(view::message).collect()))
 }
 
-/// Sends a reply, or adds an internal note.
-#[utoipa::path(post, path = "/v1/interactions/{id}/messages", params(("id" = String, Path)), request_body = api::NewConversationMessage,
-    responses((status = 200, body = api::ConversationMessage), (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody),
-        (status = 413, body = api::ErrorBody)))]
 pub async fn send(
     State(context): Shared,
     Path(id): Path<String>,
@@ -100,19 +84,12 @@ fn draft_view(bearer: &Bearer, content: Content) -> Draft {
     )
 }
 
-/// Returns a conversation's draft, which may be empty.
-#[utoipa::path(get, path = "/v1/interactions/{id}/draft", params(("id" = String, Path)),
-    responses((status = 200, body = api::ConversationDraft), (status = 404, body = api::ErrorBody)))]
 pub async fn draft(State(context): Shared, Path(id): Path<String>) -> Result<Draft, Refused> {
     let id = visible(&context, &id).await?.id;
     let content = reading(&context, move |rows| read::draft(rows, id)).await?;
     Ok(draft_view(&Bearer::present()?, content.unwrap_or_default()))
 }
 
-/// Saves the `text` and `attachments` of a draft. The agent's next message deletes it.
-#[utoipa::path(put, path = "/v1/interactions/{id}/draft", params(("id" = String, Path)), request_body = api::NewConversationMessage,
-    responses((status = 200, body = api::ConversationDraft), (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody),
-        (status = 413, body = api::ErrorBody)))]
 pub async fn save_draft(
     State(context): Shared,
     Path(id): Path<String>,
@@ -131,10 +108,6 @@ pub async fn save_draft(
     Ok(draft_view(&bearer, content))
 }
 
-/// Sends an e-mail, SMS or messenger message. A reply enters the account's queue.
-#[utoipa::path(post, path = "/v1/interactions", request_body = api::NewConversation,
-    responses((status = 200, body = api::ConversationMessage), (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 413, body = api::ErrorBody)))]
 pub async fn start(
     State(context): Shared,
     Body(new): Body<api::NewConversation>,
@@ -264,7 +237,7 @@ fn recipient(
     }
 }
 
-pub(super) fn author(bearer: &Bearer) -> String {
+pub(crate) fn author(bearer: &Bearer) -> String {
     acting_agent(bearer).map_or_else(|| bearer.name.clone(), |agent| agent.to_string())
 }
 

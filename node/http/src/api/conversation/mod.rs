@@ -9,15 +9,13 @@ pub mod sms;
 
 use std::sync::Arc;
 
-use axum::extract::{DefaultBodyLimit, Path, State};
-use axum::routing::{get, post};
-use axum::{Json, Router};
+use axum::Json;
+use axum::extract::{Path, State};
 use strowger_api as api;
 use strowger_core::conversation::{ConversationAction as Action, ConversationRow};
 use strowger_core::crm::Case;
 use strowger_core::crm::case::read_case;
 use strowger_core::ids::{AgentId, CaseId};
-use strowger_core::limits::BODY_BYTES;
 use strowger_core::ports::Table;
 use strowger_core::state::decode_row;
 use strowger_platform::masking::HIDDEN;
@@ -29,42 +27,25 @@ use strowger_service::{NodeContext, conversation, view};
 
 use crate::limits;
 
-pub(super) type Shared = State<Arc<NodeContext>>;
-
-pub(super) fn routes() -> Router<Arc<NodeContext>> {
-    Router::new()
-        .route("/v1/interactions", get(lists::list).post(messages::start))
-        .route("/v1/interactions/{id}", get(show).delete(remove))
-        .route("/v1/interactions/{id}/commands", post(command))
-        .route(
-            "/v1/interactions/{id}/messages",
-            get(messages::list).post(messages::send),
-        )
-        .route(
-            "/v1/interactions/{id}/draft",
-            get(messages::draft).put(messages::save_draft),
-        )
-        .route(
-            "/v1/interactions/{id}/attachments",
-            post(attachments::attach),
-        )
-        .route(
-            "/v1/interactions/{id}/attachments/{attachment}",
-            get(attachments::download),
-        )
-        .route("/v1/attachments", post(attachments::upload))
-        .route("/v1/message-problems", get(lists::problems))
-        .route("/v1/fax-lines", get(super::fax::lines))
-        .route("/v1/faxes", get(super::fax::list).post(super::fax::send))
-        .route("/v1/faxes/{id}", get(super::fax::show))
-        .route("/v1/agents/{id}/inbox", get(lists::inbox))
-        // JSON may escape a byte as six.
-        .layer(DefaultBodyLimit::max(8 * BODY_BYTES))
+routes! {
+    interaction_list => lists::list,
+    interaction_show => show,
+    interaction_transcript => messages::list,
+    interaction_attachment => attachments::download,
+    interaction_send => messages::start,
+    interaction_reply => messages::send,
+    attachment_upload => attachments::upload,
+    interaction_upload => attachments::attach,
+    interaction_draft => messages::draft,
+    interaction_save_draft => messages::save_draft,
+    interaction_command => command,
+    interaction_delete => remove,
+    interaction_problems => lists::problems,
+    interaction_inbox => lists::inbox,
 }
 
-/// Returns an open or closed conversation.
-#[utoipa::path(get, path = "/v1/interactions/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::Conversation), (status = 404, body = api::ErrorBody)))]
+pub(super) type Shared = State<Arc<NodeContext>>;
+
 pub async fn show(
     State(context): Shared,
     Path(id): Path<String>,
@@ -73,9 +54,6 @@ pub async fn show(
     Ok(Json(masked(&context, &Bearer::present()?, &row)))
 }
 
-/// Deletes a conversation with its messages, attachments and timeline entry. Unsent messages are cancelled.
-#[utoipa::path(delete, path = "/v1/interactions/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::Conversation), (status = 404, body = api::ErrorBody)))]
 pub async fn remove(
     State(context): Shared,
     Path(id): Path<String>,
@@ -85,10 +63,6 @@ pub async fn remove(
     Ok(Json(masked(&context, &Bearer::present()?, &row)))
 }
 
-/// Accepts, declines, transfers, links or closes a conversation, or retries or dismisses one of its messages.
-#[utoipa::path(post, path = "/v1/interactions/{id}/commands", params(("id" = String, Path)), request_body = api::ConversationCommand,
-    responses((status = 200, body = api::Conversation), (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody)))]
 pub async fn command(
     State(context): Shared,
     Path(id): Path<String>,

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use jiff::tz::TimeZone;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::{CaseCountQuery, CaseQuery, VersionQuery};
 use strowger_core::crm::case::{
     CaseChange, CaseEdit, CaseList, CaseOwner, CaseState, CountBy, NOBODY, NewCase, PLACE_BYTES,
     Search, StepTo, Term, count_cases, find_cases, read_case,
@@ -37,7 +37,7 @@ use strowger_service::security::principal::Bearer;
 use strowger_service::{NodeContext, filters, view};
 use strowger_statistics::Of;
 
-use super::records::{self, Past};
+use super::records;
 use crate::api::call::cdrs::moment;
 use crate::api::desktop::session;
 use crate::limits;
@@ -46,40 +46,6 @@ type Shared = State<Arc<NodeContext>>;
 
 /// Days that are counted unless a request says otherwise.
 const COUNTED_DAYS: u64 = 30;
-
-/// Case filters.
-#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
-pub struct Wanted {
-    /// Only cases assigned to the token's agent, or to that agent's team or queues.
-    mine: Option<bool>,
-    /// Filter by owner: `agent:ID`, `team:NAME`, `queue:NAME`, an agent's name, or `nobody`.
-    owner: Option<String>,
-    /// Filter by case type.
-    kind: Option<String>,
-    /// `open`, `waiting`, `closed` or `all`. Defaults to all but closed cases.
-    state: Option<String>,
-    /// Filter by customer id, number or name.
-    customer: Option<String>,
-    /// Only overdue cases.
-    overdue: Option<bool>,
-    /// Filter by client.
-    client: Option<String>,
-    /// Cursor: `next` from the previous page.
-    after: Option<String>,
-    /// Page size, at most 1,000.
-    limit: Option<usize>,
-}
-
-/// Case statistics parameters.
-#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
-pub struct Counted {
-    /// Group by `kind` (default), `product`, `owner` or `client`.
-    by: Option<String>,
-    /// Start time: RFC 3339, or a date or time in the tenant's time zone. Defaults to the last 30 days.
-    from: Option<String>,
-    /// End time. Defaults to now.
-    to: Option<String>,
-}
 
 /// The filters of a list.
 #[derive(Default)]
@@ -152,7 +118,7 @@ fn owner_named(site: &Site, text: &str) -> Result<CaseOwner, String> {
 }
 
 /// The filters that a request means.
-async fn filter(context: &NodeContext, wanted: &Wanted) -> Result<Filter, Refused> {
+async fn filter(context: &NodeContext, wanted: &CaseQuery) -> Result<Filter, Refused> {
     let (_, site) = desk(context)?;
     let bearer = Bearer::present()?;
     let mut filter = Filter {
@@ -209,13 +175,9 @@ async fn filter(context: &NodeContext, wanted: &Wanted) -> Result<Filter, Refuse
     Ok(filter)
 }
 
-/// Lists open cases by due date, then closed cases, newest first.
-#[utoipa::path(get, path = "/v1/cases", params(Wanted),
-    responses((status = 200, body = api::CasePage), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn list(
     State(context): Shared,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<CaseQuery>,
 ) -> Result<Json<api::CasePage>, Refused> {
     let (tenant, site) = desk(&context)?;
     let bearer = Bearer::present()?;
@@ -244,19 +206,14 @@ pub async fn list(
     page.await.map(Json)
 }
 
-/// Lists the configured case types.
-#[utoipa::path(get, path = "/v1/cases/kinds", responses((status = 200, body = [api::CaseKind])))]
 pub async fn kinds(State(context): Shared) -> Result<Json<Vec<api::CaseKind>>, Refused> {
     let (_, site) = desk(&context)?;
     Ok(Json(view::crm::case_kinds(&site)))
 }
 
-/// Counts open cases, and cases opened and closed per day, by type, product, owner or client.
-#[utoipa::path(get, path = "/v1/cases/count", params(Counted),
-    responses((status = 200, body = api::CaseCounts), (status = 400, body = api::ErrorBody)))]
 pub async fn count(
     State(context): Shared,
-    Query(counted): Query<Counted>,
+    Query(counted): Query<CaseCountQuery>,
 ) -> Result<Json<api::CaseCounts>, Refused> {
     let (tenant, site) = desk(&context)?;
     let bearer = Bearer::present()?;
@@ -326,9 +283,6 @@ async fn shown(context: &NodeContext, case: Case) -> Result<Json<api::Case>, Ref
     shown.await.map(Json)
 }
 
-/// Returns a case with its notes.
-#[utoipa::path(get, path = "/v1/cases/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::Case), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path(id): Path<String>,
@@ -337,13 +291,10 @@ pub async fn show(
     shown(&context, case).await
 }
 
-/// Returns a case's retained history, newest first.
-#[utoipa::path(get, path = "/v1/cases/{id}/history", params(("id" = String, Path), Past),
-    responses((status = 200, body = [api::PastVersion]), (status = 404, body = api::ErrorBody)))]
 pub async fn history(
     State(context): Shared,
     Path(id): Path<String>,
-    Query(past): Query<Past>,
+    Query(past): Query<VersionQuery>,
 ) -> Result<Json<Vec<api::PastVersion>>, Refused> {
     let of = HistoryOf::Case(case_named(&id)?);
     records::history(&context, of, format!("case {id}"), past).await
@@ -608,10 +559,6 @@ fn notes_with(before: Option<&Case>, wish: &api::CaseWish) -> usize {
     before.map_or(0, |before| before.notes.len()) + usize::from(is_written)
 }
 
-/// Opens a case.
-#[utoipa::path(post, path = "/v1/cases", request_body = api::CaseWish,
-    responses((status = 200, body = api::Case), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn create(
     State(context): Shared,
     Body(mut wish): Body<api::CaseWish>,
@@ -633,11 +580,6 @@ pub async fn create(
     write(&context, command, change, notes).await
 }
 
-/// Updates a case's owner, step, due date or state, or adds a note.
-#[utoipa::path(patch, path = "/v1/cases/{id}", params(("id" = String, Path)),
-    request_body = api::CaseWish,
-    responses((status = 200, body = api::Case), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn patch(
     State(context): Shared,
     Path(id): Path<String>,
@@ -650,9 +592,6 @@ pub async fn patch(
     write(&context, command, change, notes).await
 }
 
-/// Deletes a case and its history.
-#[utoipa::path(delete, path = "/v1/cases/{id}", params(("id" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn remove(
     State(context): Shared,
     Path(id): Path<String>,

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::CardQuery;
 use strowger_core::ids::CrmName;
 use strowger_core::site::{CrmSpec, Site};
 use strowger_crm::connector::mapping::mapped;
@@ -13,22 +13,9 @@ use strowger_dialplan::numbering;
 use strowger_service::error::Refused;
 use strowger_service::{NodeContext, tenant};
 
-/// External CRM lookup parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Wanted {
-    /// Phone number in national or international format.
-    number: String,
-    /// Name of the external CRM. Required if several are configured.
-    crm: Option<String>,
-}
-
-/// Looks up a phone number in an external CRM from this node. Stores nothing.
-#[utoipa::path(get, path = "/v1/card", params(Wanted),
-    responses((status = 200, body = api::CardTest), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn test(
     State(context): State<Arc<NodeContext>>,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<CardQuery>,
 ) -> Result<Json<api::CardTest>, Refused> {
     let (tenant, site) = {
         let state = context.state.read();

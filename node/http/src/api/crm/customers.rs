@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::{CustomerQuery, PageQuery};
 use strowger_core::crm::from_file::FileColumns;
 use strowger_core::crm::merge::{former_of, present_id, read_merged};
 use strowger_core::crm::rules::customers::{customers_with, read_customer};
@@ -36,45 +36,9 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Customer filters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Wanted {
-    /// Phone number in national or international format.
-    number: Option<String>,
-    /// Prefix of the name or of any word in it; any substring for Chinese names.
-    name: Option<String>,
-    /// Fuzzy search: also matches `name` or `number` against customer ids, and ignores word order and umlaut
-    /// spelling. Results are not paginated.
-    loose: Option<bool>,
-    /// Filter by segment.
-    segment: Option<String>,
-    /// Cursor: id of the last customer on the previous page.
-    after: Option<String>,
-    /// Page size, at most 1,000.
-    limit: Option<usize>,
-}
-
-/// Pagination parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Page {
-    /// Cursor or line number of the last item on the previous page.
-    after: Option<String>,
-    /// Page size, at most 1,000.
-    limit: Option<usize>,
-}
-
-impl Page {
-    fn limit(&self) -> usize {
-        page_limit(self.limit)
-    }
-}
-
-/// Lists customers by id, number, name or segment.
-#[utoipa::path(get, path = "/v1/customers", params(Wanted),
-    responses((status = 200, body = [api::Customer])))]
 pub async fn list(
     State(context): Shared,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<CustomerQuery>,
 ) -> Result<Json<Vec<api::Customer>>, Refused> {
     let (tenant, site) = desk(&context)?;
     let limit = page_limit(wanted.limit);
@@ -141,17 +105,13 @@ fn by_id(
     page.iter().filter_map(|(_, row)| decode_row(row)).collect()
 }
 
-/// Returns a customer with recent contacts, newest first. The id of a merged customer resolves to the surviving
-/// one.
-#[utoipa::path(get, path = "/v1/customers/{id}", params(("id" = String, Path), Page),
-    responses((status = 200, body = api::CustomerCard), (status = 404, body = api::ErrorBody)))]
 pub async fn card(
     State(context): Shared,
     Path(id): Path<String>,
-    Query(page): Query<Page>,
+    Query(page): Query<PageQuery>,
 ) -> Result<Json<api::CustomerCard>, Refused> {
     let (tenant, site) = desk(&context)?;
-    let limit = page.limit();
+    let limit = page_limit(page.limit);
     let named = CustomerId::from(id.as_str());
     let after = match page.after.as_deref().filter(|after| !after.is_empty()) {
         None => None,
@@ -270,9 +230,6 @@ fn written(body: api::CustomerProfile) -> (Option<String>, Option<u64>, Written)
     (body.command, body.version, written)
 }
 
-/// Creates a customer with a generated id.
-#[utoipa::path(post, path = "/v1/customers", request_body = api::CustomerProfile,
-    responses((status = 200, body = api::Customer), (status = 400, body = api::ErrorBody)))]
 pub async fn create(
     State(context): Shared,
     Body(body): Body<api::CustomerProfile>,
@@ -283,11 +240,6 @@ pub async fn create(
     write(&context, command, profile, Some(0)).await
 }
 
-/// Creates or replaces a customer.
-#[utoipa::path(put, path = "/v1/customers/{id}", params(("id" = String, Path)),
-    request_body = api::CustomerProfile,
-    responses((status = 200, body = api::Customer), (status = 400, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody)))]
 pub async fn put(
     State(context): Shared,
     Path(id): Path<String>,
@@ -309,11 +261,6 @@ pub async fn put(
     write(&context, command, profile, version).await
 }
 
-/// Partially updates a customer.
-#[utoipa::path(patch, path = "/v1/customers/{id}", params(("id" = String, Path)),
-    request_body = api::CustomerPatch,
-    responses((status = 200, body = api::Customer), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn patch(
     State(context): Shared,
     Path(id): Path<String>,
@@ -359,9 +306,6 @@ pub async fn patch(
     write(&context, body.command, profile, expected).await
 }
 
-/// Deletes a customer with their timeline, records, cases and history. CDRs are retained.
-#[utoipa::path(delete, path = "/v1/customers/{id}", params(("id" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn remove(
     State(context): Shared,
     Path(id): Path<String>,
@@ -375,10 +319,6 @@ pub async fn remove(
     }
 }
 
-/// Imports a batch of customers.
-#[utoipa::path(post, path = "/v1/customers/import", request_body = api::CustomerUpload,
-    responses((status = 200, body = api::CustomerImport), (status = 400, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn import(
     State(context): Shared,
     Body(upload): Body<api::CustomerUpload>,
@@ -462,8 +402,6 @@ fn says_nothing(
     Ok(known.is_some_and(|known| known.profile == whole && known.copied == hashes))
 }
 
-/// Lists running and finished imports.
-#[utoipa::path(get, path = "/v1/imports", responses((status = 200, body = [api::CustomerImport])))]
 pub async fn imports(State(context): Shared) -> Result<Json<Vec<api::CustomerImport>>, Refused> {
     let (tenant, _) = desk(&context)?;
     let found = reading(&context, move |rows| {
@@ -475,9 +413,6 @@ pub async fn imports(State(context): Shared) -> Result<Json<Vec<api::CustomerImp
     Ok(Json(found.await?))
 }
 
-/// Returns an import's progress.
-#[utoipa::path(get, path = "/v1/imports/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::CustomerImport), (status = 404, body = api::ErrorBody)))]
 pub async fn progress(
     State(context): Shared,
     Path(id): Path<String>,
@@ -493,16 +428,13 @@ pub async fn progress(
         .ok_or_else(|| Refused::not_found(format!("import {id}")))
 }
 
-/// Lists an import's rejected rows in file order.
-#[utoipa::path(get, path = "/v1/imports/{id}/rejects", params(("id" = String, Path), Page),
-    responses((status = 200, body = [api::CustomerReject])))]
 pub async fn rejects(
     State(context): Shared,
     Path(id): Path<String>,
-    Query(page): Query<Page>,
+    Query(page): Query<PageQuery>,
 ) -> Result<Json<Vec<api::CustomerReject>>, Refused> {
     let (tenant, _) = desk(&context)?;
-    let limit = page.limit();
+    let limit = page_limit(page.limit);
     let after = match page.after.as_deref().filter(|after| !after.is_empty()) {
         None => None,
         Some(line) => {

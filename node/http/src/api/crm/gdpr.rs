@@ -8,8 +8,8 @@ use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::PersonQuery;
 use strowger_core::conversation::read::{customers_at, is_with};
 use strowger_core::crm::case::{CaseList, Search, find_cases};
 use strowger_core::crm::field::is_email;
@@ -38,17 +38,8 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// The data subject.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Whom {
-    /// Customer id.
-    customer: Option<String>,
-    /// Phone number or e-mail address of a person without a customer record.
-    number: Option<String>,
-}
-
 /// Finds the person whom somebody has named.
-async fn find(context: &NodeContext, whom: Whom) -> Result<Subject, Refused> {
+async fn find(context: &NodeContext, whom: PersonQuery) -> Result<Subject, Refused> {
     let (tenant, site) = desk(context)?;
     let (customer, number) = (filled(whom.customer), filled(whom.number));
     let person = match (customer, number) {
@@ -117,12 +108,10 @@ async fn by_email(context: &NodeContext, address: String) -> Result<Person, Refu
     }
 }
 
-/// Exports a person's data (GDPR access request) as a ZIP file: a readable page, a machine-readable copy,
-/// recordings and voicemail.
-#[utoipa::path(get, path = "/v1/person/data", params(Whom),
-    responses((status = 200, content_type = "application/zip"), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
-pub async fn data(State(context): Shared, Query(whom): Query<Whom>) -> Result<Response, Refused> {
+pub async fn data(
+    State(context): Shared,
+    Query(whom): Query<PersonQuery>,
+) -> Result<Response, Refused> {
     let bearer = Bearer::present()?;
     if !bearer.mask.is_open() {
         // The file would lack what it is for.
@@ -223,17 +212,11 @@ fn elsewhere(site: &Site, person: &Person) -> Vec<String> {
     found
 }
 
-/// Erases a person (GDPR): immediately from the database, indexes, events, audit log, recordings and voicemail, and
-/// within a day from all nodes' disks. CDRs are anonymised.
-#[utoipa::path(post, path = "/v1/erasures", request_body = api::ErasureWish,
-    responses((status = 200, body = api::Erasure), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn erase(
     State(context): Shared,
     Body(wish): Body<api::ErasureWish>,
 ) -> Result<Json<api::Erasure>, Refused> {
-    let whom = Whom {
+    let whom = PersonQuery {
         customer: wish.customer,
         number: wish.number,
     };
@@ -326,8 +309,6 @@ fn confirmed(rows: &dyn RowsRead, tenant: &TenantId) -> Vec<ErasureRow> {
     newest
 }
 
-/// Lists erasures, newest first: all that await a node's confirmation, and the last 100 others.
-#[utoipa::path(get, path = "/v1/erasures", responses((status = 200, body = [api::Erasure])))]
 pub async fn list(State(context): Shared) -> Result<Json<Vec<api::Erasure>>, Refused> {
     let (tenant, _) = desk(&context)?;
     let shared = context.state.clone();

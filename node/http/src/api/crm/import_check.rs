@@ -21,9 +21,6 @@ use super::{batch_import, cases, customers, records};
 use crate::api::outbound::campaigns;
 use crate::limits::IMPORT_UPLOAD_ROWS;
 
-/// Validates rows without storing them, and returns the invalid ones.
-#[utoipa::path(post, path = "/v1/imports/check", request_body = api::ImportCheck,
-    responses((status = 200, body = Vec<CustomerReject>), (status = 400, body = api::ErrorBody)))]
 pub async fn check(
     State(context): State<Arc<NodeContext>>,
     Body(rows): Body<api::ImportCheck>,

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::ImportRunQuery;
 use strowger_core::crm::journal::{ImportRun, ImportedChange, JournalEntry};
 use strowger_core::crm::keys;
 use strowger_core::ids::{ImportRunId, TenantId};
@@ -24,33 +24,19 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Pagination.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct RunPage {
-    /// The id of the last run, or the cursor of the last spared row, on the previous page.
-    after: Option<String>,
-    /// Page size, at most 1,000.
-    limit: Option<usize>,
+fn parse_cursor<T: std::str::FromStr>(query: &ImportRunQuery) -> Result<Option<T>, Refused> {
+    let parse = |text: String| {
+        text.parse()
+            .map_err(|_| bad(format!("invalid cursor \"{text}\"")))
+    };
+    filled(query.after.clone()).map(parse).transpose()
 }
 
-impl RunPage {
-    fn cursor<T: std::str::FromStr>(&self) -> Result<Option<T>, Refused> {
-        let parse = |text: String| {
-            text.parse()
-                .map_err(|_| bad(format!("invalid cursor \"{text}\"")))
-        };
-        filled(self.after.clone()).map(parse).transpose()
-    }
-}
-
-/// Lists the imports of the last 30 days that changed something, oldest first.
-#[utoipa::path(get, path = "/v1/import-runs", params(RunPage),
-    responses((status = 200, body = [api::ImportRun]), (status = 400, body = api::ErrorBody)))]
 pub async fn list_runs(
     State(context): Shared,
-    Query(page): Query<RunPage>,
+    Query(page): Query<ImportRunQuery>,
 ) -> Result<Json<Vec<api::ImportRun>>, Refused> {
-    let ((tenant, _), after) = (desk(&context)?, page.cursor()?);
+    let ((tenant, _), after) = (desk(&context)?, parse_cursor(&page)?);
     let found = reading(&context, move |rows| {
         runs(rows, &tenant, after)
             .take(page_limit(page.limit))
@@ -60,9 +46,6 @@ pub async fn list_runs(
     Ok(Json(found.await?))
 }
 
-/// Returns a run, with the progress of its undo. The id of an upload selects its latest run.
-#[utoipa::path(get, path = "/v1/import-runs/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::ImportRun), (status = 404, body = api::ErrorBody)))]
 pub async fn show_run(
     State(context): Shared,
     Path(id): Path<String>,
@@ -70,11 +53,6 @@ pub async fn show_run(
     Ok(Json(view(&find(&context, id).await?)))
 }
 
-/// Starts to undo a run in the background; poll it until its state is `undone`. Repeating the request retries the
-/// spared rows.
-#[utoipa::path(post, path = "/v1/import-runs/{id}/undo", params(("id" = String, Path)),
-    responses((status = 200, body = api::ImportRun), (status = 404, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn undo_run(
     State(context): Shared,
     Path(id): Path<String>,
@@ -89,19 +67,15 @@ pub async fn undo_run(
     show_run(State(context), Path(id.to_string())).await
 }
 
-/// Lists the rows that the undo of a run has spared so far, in import order.
-#[utoipa::path(get, path = "/v1/import-runs/{id}/spared", params(("id" = String, Path), RunPage),
-    responses((status = 200, body = [api::SparedRow]), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn spared_rows(
     State(context): Shared,
     Path(id): Path<String>,
-    Query(page): Query<RunPage>,
+    Query(page): Query<ImportRunQuery>,
 ) -> Result<Json<Vec<api::SparedRow>>, Refused> {
     let ((tenant, _), run) = (desk(&context)?, find(&context, id).await?);
     // Of the entries that the undo has passed, only the spared ones are left.
     let unprocessed = run.undo.map_or(run.entries, |undo| undo.remaining);
-    let after = page.cursor::<u64>()?.max(unprocessed.checked_sub(1));
+    let after = parse_cursor::<u64>(&page)?.max(unprocessed.checked_sub(1));
     let after = after.map(|seq| keys::journal_entry(&tenant, run.id, seq));
     let found = reading(&context, move |rows| {
         let prefix = keys::journal(&tenant, run.id);

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Query, State};
 use jiff::tz::TimeZone;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::ProductQuery;
 use strowger_core::crm::lead::{self, ASKED, NEXT, OWNER, TalkLead, lead_in, leads_due};
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::desktop::rules::outcomes::record_of;
@@ -34,24 +34,9 @@ use crate::limits;
 /// A text with at most so many days means in how many days, and not a year.
 const DAYS_MOST: u64 = 999;
 
-/// Product search parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Wanted {
-    /// The call that the lead belongs to, live or ended.
-    call: String,
-    /// Search terms, matched against product ids and fields. If omitted, the first products are listed.
-    q: Option<String>,
-    /// Number of results, at most 20.
-    limit: Option<usize>,
-}
-
-/// Searches products for a lead.
-#[utoipa::path(get, path = "/v1/desk/products", params(Wanted),
-    responses((status = 200, body = [api::DeskProduct]), (status = 403, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn products(
     State(context): State<Arc<NodeContext>>,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<ProductQuery>,
 ) -> Result<Json<Vec<api::DeskProduct>>, Refused> {
     let call = call_named(wanted.call)?;
     permit_talk(&context, call).await?;

@@ -77,12 +77,6 @@ pub(crate) async fn with_former(
     Ok(Json(shown))
 }
 
-/// Merges a customer into another, moving numbers, contacts, records, cases, campaign tasks and history. The
-/// target's field values take precedence; the source fills empty fields.
-#[utoipa::path(post, path = "/v1/customers/{id}/merge", params(("id" = String, Path)),
-    request_body = api::MergeWish,
-    responses((status = 200, body = api::CustomerMerge), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn merge(
     State(context): State<Arc<NodeContext>>,
     Path(from): Path<String>,

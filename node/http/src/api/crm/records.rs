@@ -9,8 +9,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use jiff::tz::TimeZone;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::{RecordQuery, VersionQuery};
 use strowger_core::crm::facts::CONTACT;
 use strowger_core::crm::from_file::FileColumns;
 use strowger_core::crm::history::{as_of, versions};
@@ -40,26 +40,6 @@ use crate::api::call::cdrs::moment;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Record filters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Wanted {
-    /// Only this customer's records, newest first.
-    customer: Option<String>,
-    /// Cursor: id of the last record on the previous page.
-    after: Option<String>,
-    /// Page size, at most 1,000.
-    limit: Option<usize>,
-}
-
-/// Point-in-time query parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Past {
-    /// Only the version current at this time: RFC 3339, or a date or time in the tenant's time zone.
-    at: Option<String>,
-}
-
-/// Lists record types and their fields, starting with the customer fields.
-#[utoipa::path(get, path = "/v1/kinds", responses((status = 200, body = [api::Kind])))]
 pub async fn kinds(State(context): Shared) -> Result<Json<Vec<api::Kind>>, Refused> {
     let (_, site) = desk(&context)?;
     let kinds = site.kinds();
@@ -92,16 +72,10 @@ fn missing(kind: &KindName, id: impl std::fmt::Display) -> Refused {
     Refused::not_found(format!("{kind} {id}"))
 }
 
-/// Lists records of one type, by id or by customer.
-///
-/// The type `contact` lists all customers' contacts, with the fields used for import.
-#[utoipa::path(get, path = "/v1/records/{kind}", params(("kind" = String, Path), Wanted),
-    responses((status = 200, body = [api::Record]), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn list(
     State(context): Shared,
     Path(kind): Path<String>,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<RecordQuery>,
 ) -> Result<Json<Vec<api::Record>>, Refused> {
     if kind == CONTACT && wanted.customer.is_none() {
         let limit = page_limit(wanted.limit);
@@ -142,10 +116,6 @@ async fn read(
     reading(context, move |rows| read_record(rows, &tenant, &kind, &id)).await
 }
 
-/// Returns a record.
-#[utoipa::path(get, path = "/v1/records/{kind}/{id}",
-    params(("kind" = String, Path), ("id" = String, Path)),
-    responses((status = 200, body = api::Record), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path((kind, id)): Path<(String, String)>,
@@ -278,11 +248,6 @@ fn restored(mask: &Mask, old: &Content, fields: &mut BTreeMap<String, String>) {
     }
 }
 
-/// Creates a record with a generated id.
-#[utoipa::path(post, path = "/v1/records/{kind}", params(("kind" = String, Path)),
-    request_body = api::RecordWish,
-    responses((status = 200, body = api::Record), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn create(
     State(context): Shared,
     Path(kind): Path<String>,
@@ -299,11 +264,6 @@ pub async fn create(
     store(&context, (site, kind), given, written, None).await
 }
 
-/// Creates or replaces a record.
-#[utoipa::path(put, path = "/v1/records/{kind}/{id}",
-    params(("kind" = String, Path), ("id" = String, Path)), request_body = api::RecordWish,
-    responses((status = 200, body = api::Record), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn put(
     State(context): Shared,
     Path((kind, id)): Path<(String, String)>,
@@ -326,11 +286,6 @@ pub async fn put(
     store(&context, (site, kind), given, written, old).await
 }
 
-/// Partially updates a record.
-#[utoipa::path(patch, path = "/v1/records/{kind}/{id}",
-    params(("kind" = String, Path), ("id" = String, Path)), request_body = api::RecordPatch,
-    responses((status = 200, body = api::Record), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn patch(
     State(context): Shared,
     Path((kind, id)): Path<(String, String)>,
@@ -362,10 +317,6 @@ pub async fn patch(
     store(&context, (site, kind), given, written, Some(old)).await
 }
 
-/// Deletes a record and its history.
-#[utoipa::path(delete, path = "/v1/records/{kind}/{id}",
-    params(("kind" = String, Path), ("id" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn remove(
     State(context): Shared,
     Path((kind, id)): Path<(String, String)>,
@@ -379,15 +330,6 @@ pub async fn remove(
     Ok(Json(serde_json::json!({ "kind": kind, "id": id })))
 }
 
-/// Imports a batch of records.
-///
-/// The type `contact` imports contact history, with the fields `date`, `direction`, `channel`, `disposition`,
-/// `seconds`, `agent`, `outcome` and `note`.
-#[utoipa::path(post, path = "/v1/records/{kind}/import", params(("kind" = String, Path)),
-    request_body = api::RecordUpload,
-    responses((status = 200, body = api::CustomerImport), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn import(
     State(context): Shared,
     Path(kind): Path<String>,
@@ -489,13 +431,10 @@ fn line_content(
     content(rows, site, kind, written, None)
 }
 
-/// Returns a customer's retained history, newest first. Versions of merged customers follow, unless `at` is set.
-#[utoipa::path(get, path = "/v1/customers/{id}/history", params(("id" = String, Path), Past),
-    responses((status = 200, body = [api::PastVersion]), (status = 404, body = api::ErrorBody)))]
 pub async fn customer_history(
     State(context): Shared,
     Path(id): Path<String>,
-    Query(past): Query<Past>,
+    Query(past): Query<VersionQuery>,
 ) -> Result<Json<Vec<api::PastVersion>>, Refused> {
     let (tenant, _) = desk(&context)?;
     let named = CustomerId::from(id.as_str());
@@ -505,14 +444,10 @@ pub async fn customer_history(
     merge::with_former(&context, own, (shown, is_one)).await
 }
 
-/// Returns a record's retained history, newest first.
-#[utoipa::path(get, path = "/v1/records/{kind}/{id}/history",
-    params(("kind" = String, Path), ("id" = String, Path), Past),
-    responses((status = 200, body = [api::PastVersion]), (status = 404, body = api::ErrorBody)))]
 pub async fn record_history(
     State(context): Shared,
     Path((kind, id)): Path<(String, String)>,
-    Query(past): Query<Past>,
+    Query(past): Query<VersionQuery>,
 ) -> Result<Json<Vec<api::PastVersion>>, Refused> {
     let (_, _, kind) = known(&context, &kind)?;
     let what = format!("{kind} {id}");
@@ -524,7 +459,7 @@ pub(crate) async fn history(
     context: &NodeContext,
     of: HistoryOf,
     what: String,
-    past: Past,
+    past: VersionQuery,
 ) -> Result<Json<Vec<api::PastVersion>>, Refused> {
     let (tenant, site) = desk(context)?;
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);

@@ -6,8 +6,8 @@ use std::time::Instant;
 
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::{SegmentTestQuery, StepsQuery};
 use strowger_core::crm::facts::{CASE, CONTACT, TASK};
 use strowger_core::crm::formula::{Clock, Formula, Names, Type};
 use strowger_core::crm::segmentation::{
@@ -53,8 +53,6 @@ const SHOWN_OF_TASKS: &[&str] = &[
 /// Formulas that are tried now.
 static TRIES: Semaphore = Semaphore::const_new(limits::TRIES_MAX);
 
-/// Lists the configured segments and computed values with their customer counts.
-#[utoipa::path(get, path = "/v1/segments", responses((status = 200, body = api::CustomerSegments)))]
 pub async fn list(
     State(context): Shared,
 ) -> Result<(Extension<Impersonal>, Json<api::CustomerSegments>), Refused> {
@@ -81,19 +79,9 @@ pub async fn list(
     Ok((Extension(Impersonal), Json(listing.await?)))
 }
 
-/// Customer count filters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Counted {
-    /// Filter by client.
-    client: Option<String>,
-}
-
-/// Returns the sales funnel counts.
-#[utoipa::path(get, path = "/v1/steps", params(Counted),
-    responses((status = 200, body = api::CustomerSteps), (status = 400, body = api::ErrorBody)))]
 pub async fn steps(
     State(context): Shared,
-    Query(wanted): Query<Counted>,
+    Query(wanted): Query<StepsQuery>,
 ) -> Result<(Extension<Impersonal>, Json<api::CustomerSteps>), Refused> {
     let (tenant, site) = desk(&context)?;
     let client = client_named(&site, wanted.client, None).map_err(bad)?;
@@ -107,21 +95,6 @@ pub async fn steps(
     Ok((Extension(Impersonal), Json(counting.await?)))
 }
 
-/// Segment preview parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Tried {
-    /// A formula, as in a segment's `when`.
-    when: Option<String>,
-    /// A configured segment, instead of a formula.
-    name: Option<String>,
-    /// Filter by client.
-    client: Option<String>,
-    /// Cursor from the previous response.
-    after: Option<String>,
-    /// Number of matching customers to return with reasons. Default 20, maximum 100.
-    show: Option<usize>,
-}
-
 /// The test that customers have to pass.
 enum Test {
     Formula(Formula),
@@ -129,7 +102,7 @@ enum Test {
 }
 
 impl Test {
-    fn of(site: &Site, wanted: &Tried) -> Result<Self, Refused> {
+    fn of(site: &Site, wanted: &SegmentTestQuery) -> Result<Self, Refused> {
         let next = "see docs/reference/formulas.md, or `strowger segment list` for value names";
         match (&wanted.when, &wanted.name) {
             (Some(text), None) => {
@@ -189,13 +162,9 @@ fn hidden_in(formula: &Formula, site: &Site, mask: &Mask) -> Option<String> {
     hidden.map(|(_, name)| name.to_owned())
 }
 
-/// Previews a formula by scanning for matching customers for a few seconds. Saves nothing.
-#[utoipa::path(get, path = "/v1/segments/try", params(Tried),
-    responses((status = 200, body = api::SegmentTry), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn try_out(
     State(context): Shared,
-    Query(wanted): Query<Tried>,
+    Query(wanted): Query<SegmentTestQuery>,
 ) -> Result<Json<api::SegmentTry>, Refused> {
     let (_, site) = desk(&context)?;
     let (bearer, test) = (Bearer::present()?, Test::of(&site, &wanted)?);

@@ -15,8 +15,6 @@ use strowger_service::{NodeContext, tenant};
 
 use crate::limits;
 
-/// Lists CRM syncs.
-#[utoipa::path(get, path = "/v1/copies", responses((status = 200, body = [api::CustomerCopy])))]
 pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<api::CustomerCopy>> {
     let site = {
         let state = context.state.read();
@@ -28,9 +26,6 @@ pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<api::Cust
     Json(jobs.iter().map(|job| shown(job, now)).collect())
 }
 
-/// Starts a full CRM sync.
-#[utoipa::path(post, path = "/v1/copies/{name}/run", params(("name" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn run(
     State(context): State<Arc<NodeContext>>,
     Path(name): Path<String>,

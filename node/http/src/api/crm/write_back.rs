@@ -19,8 +19,6 @@ use strowger_service::security::principal::Bearer;
 
 use crate::limits;
 
-/// Lists calls pending write-back to an external CRM, oldest first. The list is truncated per CRM.
-#[utoipa::path(get, path = "/v1/unwritten", responses((status = 200, body = [api::UnwrittenCall])))]
 pub async fn list(
     State(context): State<Arc<NodeContext>>,
 ) -> Result<Json<Vec<api::UnwrittenCall>>, Refused> {

@@ -21,24 +21,22 @@ use strowger_service::error::{Body, Refused};
 use super::pbx::blocklist::level_2_site;
 use crate::limits;
 
+routes! {
+    demo_history => load as unchecked,
+}
+
 /// Calls and staffing intervals of one commit, which call control waits for.
 const ROWS_MAX: usize = 2_000;
 /// Recordings of one request, each of which stores the audio.
 const RECORDINGS_MAX: usize = 8;
 
-/// A part of the demo's history. Its format is internal and may change.
-#[derive(Debug, Deserialize, utoipa::ToSchema)]
+/// The declared body, with the state machine's type for `day`.
+#[derive(Debug, Deserialize)]
 pub struct DemoHistory {
-    /// Calls and staffing.
-    #[schema(value_type = Object)]
     day: SyntheticDay,
-    /// The audio of every recorded call: two interleaved A-law channels in base64.
     audio: String,
 }
 
-/// Load synthetic history. Only the demo site accepts it.
-#[utoipa::path(post, path = "/v1/demo/history", request_body = DemoHistory,
-    responses((status = 200), (status = 400, body = strowger_api::ErrorBody), (status = 409, body = strowger_api::ErrorBody)))]
 pub async fn load(
     State(context): State<Arc<NodeContext>>,
     Body(DemoHistory { day, audio }): Body<DemoHistory>,

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::extract::{Query, State};
 use axum::{Extension, Json};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::FaqQuery;
 use strowger_core::desktop::faq::faq_use;
 use strowger_core::ids::TenantId;
 use strowger_core::ports::RowsRead;
@@ -49,26 +49,9 @@ async fn questions(context: &Arc<NodeContext>, site: &Arc<Site>) -> Result<Arc<I
     })
 }
 
-/// FAQ search parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Search {
-    /// Search terms. If omitted, entries are listed in configured order.
-    q: Option<String>,
-    /// Number of results. Default 10; maximum 50 with `q`, 1,000 without.
-    limit: Option<usize>,
-    /// Number of entries to skip. Only without `q`.
-    skip: Option<usize>,
-    /// Only this client's entries. By default, the shared entries and those of the clients in scope.
-    client: Option<String>,
-}
-
-/// Searches the FAQ, best match first. Phone numbers in answers are not masked: they are meant for callers and must
-/// survive export and re-import.
-#[utoipa::path(get, path = "/v1/faq", params(Search),
-    responses((status = 200, body = [api::Faq])))]
 pub async fn faq(
     State(context): State<Arc<NodeContext>>,
-    Query(search): Query<Search>,
+    Query(search): Query<FaqQuery>,
 ) -> Result<(Extension<Impersonal>, Json<Vec<api::Faq>>), Refused> {
     let site = {
         let state = context.state.read();

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::{HistoryQuery, SearchQuery};
 use strowger_core::crm::Customer;
 use strowger_core::crm::merge::present_id;
 use strowger_core::crm::rules::customers::{customers_with, read_customer};
@@ -27,48 +27,26 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Search parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct SearchQuery {
-    /// A name or number, at most 100 characters.
-    q: Option<String>,
-}
-
-impl SearchQuery {
-    fn text(&self) -> Result<&str, Refused> {
-        let text = self.q.as_deref().unwrap_or_default().trim();
-        if text.chars().count() > limits::DESK_QUERY_CHARS {
-            let next = format!("use at most {} characters", limits::DESK_QUERY_CHARS);
-            return Err(Refused::bad_request("the search text is too long", &next));
-        }
-        Ok(text)
+fn search_text(query: &SearchQuery) -> Result<&str, Refused> {
+    let text = query.q.as_deref().unwrap_or_default().trim();
+    if text.chars().count() > limits::DESK_QUERY_CHARS {
+        let next = format!("use at most {} characters", limits::DESK_QUERY_CHARS);
+        return Err(Refused::bad_request("the search text is too long", &next));
     }
+    Ok(text)
 }
 
-/// Pagination of the call history.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct HistoryQuery {
-    /// The `cursor` of the previous page.
-    before: Option<u64>,
-}
-
-/// Searches the agents, extensions, queues and other transfer targets, with their presence.
-#[utoipa::path(get, path = "/v1/desk/directory", params(SearchQuery),
-    responses((status = 200, body = api::DeskDirectory), (status = 400, body = api::ErrorBody)))]
 pub async fn directory(
     State(context): Shared,
     Query(query): Query<SearchQuery>,
 ) -> Result<Json<api::DeskDirectory>, Refused> {
-    let (agent, text) = (agent()?, query.text()?);
+    let (agent, text) = (agent()?, search_text(&query)?);
     let (_, site) = desk(&context)?;
     let client = context.client_of_bearer(&Bearer::present()?);
     let state = context.state.read();
     Ok(Json(search(&state, &site, (&agent, client.as_ref()), text)))
 }
 
-/// Lists the agent's calls of the last seven days, including missed direct calls.
-#[utoipa::path(get, path = "/v1/desk/history", params(HistoryQuery),
-    responses((status = 200, body = api::DeskHistory), (status = 400, body = api::ErrorBody)))]
 pub async fn call_history(
     State(context): Shared,
     Query(query): Query<HistoryQuery>,
@@ -88,18 +66,12 @@ pub async fn call_history(
     page.await.map(Json)
 }
 
-/// Searches customers by name, number or id, for a signed-in agent. During a call the search covers the call's
-/// client, otherwise the clients of the agent's queues; customers without a client are included, unless the login
-/// belongs to a client. The audit log records the customers returned.
-#[utoipa::path(get, path = "/v1/desk/customers", params(SearchQuery),
-    responses((status = 200, body = api::DeskMatches), (status = 400, body = api::ErrorBody),
-        (status = 403, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn customer_search(
     State(context): Shared,
     Query(query): Query<SearchQuery>,
 ) -> Result<Json<api::DeskMatches>, Refused> {
     let (agent, bearer) = (agent()?, Bearer::present()?);
-    let text = query.text()?.to_owned();
+    let text = search_text(&query)?.to_owned();
     // Bytes, because one Chinese character is a whole surname.
     if text.len() < 2 {
         let next = "enter at least two letters of a name, a phone number or a customer id";

@@ -5,3 +5,13 @@ pub mod faq;
 pub mod lists;
 pub mod screen_pop;
 pub mod session;
+
+routes! {
+    agent_desk => session::desk,
+    agent_directory => lists::directory,
+    agent_history => lists::call_history,
+    customer_search => lists::customer_search,
+    interaction_screen_pop => screen_pop::show,
+    agent_phone => strowger_service::desktop::softphone::begin,
+    faq_list => faq::faq,
+}

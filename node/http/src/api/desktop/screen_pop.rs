@@ -14,9 +14,6 @@ use strowger_service::view::desktop::screen_pop::{screen_pop, targets};
 
 use super::session::own_agent;
 
-/// Returns the screen pop, outcomes and transfer targets of a conversation that the agent holds.
-#[utoipa::path(get, path = "/v1/interactions/{id}/desk", params(("id" = String, Path)),
-    responses((status = 200, body = api::DeskInteraction), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): State<Arc<NodeContext>>,
     Path(id): Path<String>,

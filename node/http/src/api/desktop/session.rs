@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::DeskQuery;
 use strowger_core::crm::OfferResult;
 use strowger_core::crm::rules::customers::customers_with;
 use strowger_core::desktop::rules::outcomes::record_of;
@@ -32,20 +32,9 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Agent desktop parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Wanted {
-    /// The agent. Defaults to the token's agent.
-    agent: Option<String>,
-}
-
-/// Returns the full state of an agent's desktop.
-#[utoipa::path(get, path = "/v1/desk", params(Wanted),
-    responses((status = 200, body = api::Desk), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn desk(
     State(context): Shared,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<DeskQuery>,
 ) -> Result<Json<api::Desk>, Refused> {
     let bearer = Bearer::present()?;
     context.desktop_seen(&bearer.scope);

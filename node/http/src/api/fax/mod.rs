@@ -3,9 +3,9 @@
 use axum::Json;
 use axum::body::{Body, to_bytes};
 use axum::extract::{Path, Query, State};
-use serde::Deserialize;
 use serde_json::json;
 use strowger_api as api;
+use strowger_api::ops::{FaxEnvelope, FaxQuery};
 use strowger_core::call::Caller;
 use strowger_core::conversation::{Content, Medium, MessageId, Outbound, Party, Sender, read};
 use strowger_core::fax::{header, subject};
@@ -28,29 +28,16 @@ use super::conversation::{Shared, acting_agent, lists};
 use super::pbx::forwarding::as_written;
 use crate::limits;
 
+routes! {
+    fax_lines => lines,
+    fax_list => list,
+    fax_show => show,
+    fax_send => send,
+}
+
 /// Each conversion takes a core, and holds its document in memory.
 static CONVERSIONS: Semaphore = Semaphore::const_new(2);
 
-/// The envelope of an outbound fax.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Envelope {
-    /// An external number or an extension.
-    to: String,
-    /// The fax line; optional if there is only one.
-    line: Option<String>,
-}
-
-/// A page of faxes.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct FaxPage {
-    /// The last id of the previous page.
-    after: Option<String>,
-    /// The page size.
-    limit: Option<usize>,
-}
-
-/// Lists the fax lines of the token's queues.
-#[utoipa::path(get, path = "/v1/fax-lines", responses((status = 200, body = [api::FaxLine])))]
 pub async fn lines(State(context): Shared) -> Result<Json<Vec<api::FaxLine>>, Refused> {
     let Ok((_, site)) = desk(&context) else {
         return Ok(Json(Vec::new()));
@@ -67,12 +54,9 @@ pub async fn lines(State(context): Shared) -> Result<Json<Vec<api::FaxLine>>, Re
     ))
 }
 
-/// Lists sent and received faxes, newest first.
-#[utoipa::path(get, path = "/v1/faxes", params(FaxPage),
-    responses((status = 200, body = [api::Fax]), (status = 400, body = api::ErrorBody)))]
 pub async fn list(
     State(context): Shared,
-    Query(page): Query<FaxPage>,
+    Query(page): Query<FaxQuery>,
 ) -> Result<Json<Vec<api::Fax>>, Refused> {
     let filter =
         json!({ "state": "all", "channel": "fax", "before": page.after, "limit": page.limit });
@@ -89,9 +73,6 @@ pub async fn list(
     .await
 }
 
-/// Returns a fax.
-#[utoipa::path(get, path = "/v1/faxes/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::Fax), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path(id): Path<String>,
@@ -102,13 +83,9 @@ pub async fn show(
         .ok_or_else(|| Refused::not_found(format!("fax {id}")))
 }
 
-/// Queues a PDF or TIFF file of at most 10 MB and 100 pages as a fax.
-#[utoipa::path(post, path = "/v1/faxes", params(Envelope), request_body(content = String, content_type = "application/octet-stream"),
-    responses((status = 200, body = api::Fax), (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
 pub async fn send(
     State(context): Shared,
-    Query(envelope): Query<Envelope>,
+    Query(envelope): Query<FaxEnvelope>,
     body: Body,
 ) -> Result<Json<api::Fax>, Refused> {
     let (bearer, (_, site)) = (Bearer::present()?, desk(&context)?);

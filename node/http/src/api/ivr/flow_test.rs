@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::FlowTestQuery;
 use strowger_core::ids::{FlowName, HoursName, MenuName};
 use strowger_core::ivr::flow::bot::BotReport;
 use strowger_service::NodeContext;
@@ -20,58 +20,32 @@ use crate::api::pbx::route_test::{site_in_force, time_asked};
 type Shared = State<Arc<NodeContext>>;
 type One<T> = Result<Json<T>, Refused>;
 
-/// IVR test parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Walk {
-    /// The IVR menu or flow: `main`, or `menu:main` if a flow has the same name.
-    name: String,
-    /// All DTMF digits that the caller enters, with a comma for each pause.
-    keys: Option<String>,
-    /// Call time: RFC 3339, or a date or time in the tenant's time zone. Defaults to now.
-    at: Option<String>,
-    /// Caller ID for the flow's lookups. Unknown by default.
-    from: Option<String>,
-    /// Simulates a caller who stays silent at recording steps.
-    #[serde(default)]
-    silent: bool,
-    /// Mock result of bot steps: `completed` (default), `failed` or a handover destination.
-    bot: Option<String>,
-    /// Mock variables of bot steps, such as `intent=billing,order=4711`.
-    bot_data: Option<String>,
-}
-
-impl Walk {
-    fn bot_report(&self) -> Result<BotReport, Refused> {
-        let result = self.bot.as_deref().unwrap_or("completed");
-        let status = strowger_site::walk::bot_result(result).ok_or_else(|| {
-            Refused::bad_request(
-                format!("invalid bot result \"{result}\""),
-                strowger_site::walk::BOT_RESULTS,
-            )
+fn bot_report(query: &FlowTestQuery) -> Result<BotReport, Refused> {
+    let result = query.bot.as_deref().unwrap_or("completed");
+    let status = strowger_site::walk::bot_result(result).ok_or_else(|| {
+        Refused::bad_request(
+            format!("invalid bot result \"{result}\""),
+            strowger_site::walk::BOT_RESULTS,
+        )
+    })?;
+    let mut report = BotReport {
+        status,
+        ..BotReport::default()
+    };
+    for pair in query
+        .bot_data
+        .iter()
+        .flat_map(|text| text.split_terminator(','))
+    {
+        let (name, value) = pair.split_once('=').ok_or_else(|| {
+            Refused::bad_request(format!("invalid bot variable \"{pair}\""), "use NAME=VALUE")
         })?;
-        let mut report = BotReport {
-            status,
-            ..BotReport::default()
-        };
-        for pair in self
-            .bot_data
-            .iter()
-            .flat_map(|text| text.split_terminator(','))
-        {
-            let (name, value) = pair.split_once('=').ok_or_else(|| {
-                Refused::bad_request(format!("invalid bot variable \"{pair}\""), "use NAME=VALUE")
-            })?;
-            report.data.insert(name.to_owned(), value.to_owned());
-        }
-        Ok(report)
+        report.data.insert(name.to_owned(), value.to_owned());
     }
+    Ok(report)
 }
 
-/// Simulates a call through an IVR menu or flow. No call is placed, but lookups are executed.
-#[utoipa::path(get, path = "/v1/flow", params(Walk),
-    responses((status = 200, body = api::FlowTest), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
-pub async fn flow(State(context): Shared, Query(walk): Query<Walk>) -> One<api::FlowTest> {
+pub async fn flow(State(context): Shared, Query(walk): Query<FlowTestQuery>) -> One<api::FlowTest> {
     let (site, zone) = site_in_force(&context)?;
     let at = time_asked(&context, walk.at.as_ref(), &zone)?;
     let script = strowger_site::walk::named(&site, &walk.name).ok_or_else(|| {
@@ -79,7 +53,7 @@ pub async fn flow(State(context): Shared, Query(walk): Query<Walk>) -> One<api::
         let known = menus.chain(site.flows.keys().map(FlowName::as_str));
         Refused::unknown("IVR menu or flow", &walk.name, known)
     })?;
-    let bot = walk.bot_report()?;
+    let bot = bot_report(&walk)?;
     let keys = walk.keys.unwrap_or_default();
     if !strowger_site::walk::are_keys(&keys) {
         let what = format!("invalid DTMF digits \"{keys}\"");

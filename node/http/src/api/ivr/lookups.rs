@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use axum::Json;
 use axum::extract::{Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::LookupQuery;
 use strowger_core::ids::{LookUpName, TenantId};
 use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::limits::LOOK_UP_KEY_BYTES;
@@ -16,22 +16,9 @@ use strowger_site::walk::Asked;
 
 use crate::limits;
 
-/// Lookup test parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Wanted {
-    /// Name of the lookup.
-    name: String,
-    /// Lookup key, such as an order number.
-    key: String,
-}
-
-/// Runs a lookup (data dip) from this node.
-#[utoipa::path(get, path = "/v1/look-up", params(Wanted),
-    responses((status = 200, body = api::LookUpTest), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn test(
     State(context): State<Arc<NodeContext>>,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<LookupQuery>,
 ) -> Result<Json<api::LookUpTest>, Refused> {
     if !(1..=LOOK_UP_KEY_BYTES).contains(&wanted.key.len()) {
         let next = "for example, name=orders&key=471100";

@@ -3,3 +3,10 @@
 pub mod flow_test;
 pub mod lookups;
 pub mod tts;
+
+routes! {
+    flow_test => flow_test::flow,
+    lookup_test => lookups::test,
+    tts_export => tts::hear,
+    tts_play => tts::play,
+}

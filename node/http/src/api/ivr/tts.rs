@@ -6,8 +6,8 @@ use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::TtsQuery;
 use strowger_core::ids::Extension;
 use strowger_core::ivr::text::{SpokenPart, SpokenText};
 use strowger_core::ivr::value::ValueKind;
@@ -21,15 +21,6 @@ use crate::api::call::dial::ring;
 use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
-
-/// TTS parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Asked {
-    /// The text to synthesise.
-    text: String,
-    /// TTS voice. Defaults to the voice in the site configuration.
-    voice: Option<String>,
-}
 
 /// A voice for the texts of a site that is to be applied.
 pub(crate) fn site_voice(context: &NodeContext) -> SiteVoice {
@@ -72,11 +63,10 @@ pub(crate) fn utterance(
     Ok(Utterance::new(voice.as_deref(), text))
 }
 
-/// Synthesises a text with TTS and returns a WAV file.
-#[utoipa::path(get, path = "/v1/say", params(Asked),
-    responses((status = 200, content_type = "audio/wav"), (status = 400, body = api::ErrorBody),
-        (status = 422, body = api::ErrorBody)))]
-pub async fn hear(State(context): Shared, Query(asked): Query<Asked>) -> Result<Response, Refused> {
+pub async fn hear(
+    State(context): Shared,
+    Query(asked): Query<TtsQuery>,
+) -> Result<Response, Refused> {
     let utterance = utterance(&context, &asked.text, asked.voice)?;
     let voices = context.gauges.voices();
     let spoken = voices.speak(&utterance, limits::TEXT_SPOKEN).await;
@@ -84,11 +74,6 @@ pub async fn hear(State(context): Shared, Query(asked): Query<Asked>) -> Result<
     Ok(([(header::CONTENT_TYPE, "audio/wav")], clip.to_wav()).into_response())
 }
 
-/// Calls a phone and plays a text with TTS.
-#[utoipa::path(post, path = "/v1/say", request_body = api::SayWish,
-    responses((status = 200), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody),
-        (status = 422, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn play(
     State(context): Shared,
     Body(wish): Body<api::SayWish>,

@@ -3,10 +3,11 @@
 
 use axum::http::StatusCode;
 use serde_json::{Map, Value, json};
+use strowger_api::ops;
 use strowger_core::operations::event_types::{self, EVENT_TYPES};
 
 pub fn complete(mut document: Value) -> Value {
-    document["paths"]["/v1/events"] = event_stream();
+    document["paths"][ops::events::OPERATION.path] = event_stream();
     for (path, methods) in entries(&mut document["paths"]) {
         for (method, operation) in entries(methods) {
             complete_operation(method, path, operation);
@@ -56,10 +57,8 @@ fn complete_operation(method: &str, path: &str, operation: &mut Value) {
             response["description"] = json!(reason.unwrap_or("Error"));
         }
         for (media_type, body) in response.get_mut("content").into_iter().flat_map(entries) {
-            match media_type.as_str() {
-                "application/json" => {}
-                "text/plain" => body["schema"] = json!({"type": "string"}),
-                _ => body["schema"] = json!({"type": "string", "format": "binary"}),
+            if !matches!(media_type.as_str(), "application/json" | "text/plain") {
+                body["schema"]["format"] = json!("binary");
             }
         }
     }
@@ -119,7 +118,7 @@ fn event_stream() -> Value {
     }})
 }
 
-fn content(schema: &str) -> Value {
+pub fn content(schema: &str) -> Value {
     json!({"application/json": {"schema": {"$ref": reference(schema)}}})
 }
 

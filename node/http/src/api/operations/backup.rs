@@ -5,29 +5,15 @@ use std::sync::Arc;
 use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use strowger_api as api;
+use strowger_api::ops::BackupQuery;
 use strowger_platform::fault::code;
 use strowger_service::NodeContext;
 use strowger_service::commit::note;
 use strowger_service::error::Refused;
 
-/// Optional contents of a backup.
-#[derive(serde::Deserialize, utoipa::IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct Contents {
-    /// Include the audio of call recordings that are not archived.
-    #[serde(default)]
-    recordings: bool,
-}
-
-/// Streams a framed backup of this node's database and audio files, for `strowgerd backup` to store. Secrets stay
-/// encrypted.
-#[utoipa::path(get, path = "/v1/backup", params(Contents),
-    responses((status = 200, content_type = "application/octet-stream"),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn take(
     State(context): State<Arc<NodeContext>>,
-    Query(contents): Query<Contents>,
+    Query(contents): Query<BackupQuery>,
 ) -> Result<Response, Refused> {
     let body = strowger_backup::stream(&context, contents.recordings).await?;
     // Without a majority nothing can be noted, and a backup is needed all the more.

@@ -18,8 +18,6 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Lists dead letters (messages rejected by a webhook or CRM), oldest first.
-#[utoipa::path(get, path = "/v1/dead-letters", responses((status = 200, body = [api::DeadLetter])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::DeadLetter>> {
     Json(
         context
@@ -32,9 +30,6 @@ pub async fn list(State(context): Shared) -> Json<Vec<api::DeadLetter>> {
     )
 }
 
-/// Queues dead letters for delivery. `selector` is an id, or the name of a webhook or CRM. Returns their `count`.
-#[utoipa::path(post, path = "/v1/dead-letters/{selector}/resend", params(("selector" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn resend(
     State(context): Shared,
     Path(selector): Path<String>,
@@ -54,9 +49,6 @@ pub async fn resend(
     change(&context, &selected, DeadLetterChange::Resend).await
 }
 
-/// Deletes dead letters. `selector` is an id, or the name of a webhook or CRM. Returns their `count`.
-#[utoipa::path(delete, path = "/v1/dead-letters/{selector}", params(("selector" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn discard(
     State(context): Shared,
     Path(selector): Path<String>,

@@ -13,8 +13,8 @@ use std::time::Duration;
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade};
 use axum::extract::{Query, State};
 use axum::response::Response;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::EventQuery;
 use strowger_core::operations::event::{EventRow, event_key};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::access::Role;
@@ -48,12 +48,6 @@ const CLOSE_REVOKED: u16 = 4001;
 /// has read from a node that had applied more.
 const CATCH_UP: Duration = Duration::from_secs(3);
 
-/// The cursor in the query.
-#[derive(Debug, Deserialize)]
-pub struct From {
-    from: Option<String>,
-}
-
 /// From where events are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Start {
@@ -79,7 +73,7 @@ fn start(from: Option<&str>) -> Option<Start> {
 /// Connects a reader.
 pub async fn connect(
     State(context): State<Arc<NodeContext>>,
-    Query(from): Query<From>,
+    Query(from): Query<EventQuery>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response, Refused> {
     let bearer = Bearer::present()?;

@@ -19,8 +19,6 @@ use crate::metrics::{Readings, text};
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Liveness probe: the process responds, is not fenced off, and signalling and call processing are running.
-#[utoipa::path(get, path = "/health/live", responses((status = 200), (status = 503)))]
 pub async fn live(State(context): Shared) -> impl IntoResponse {
     let crashing = strowger_supervisor::tasks()
         .into_iter()
@@ -44,10 +42,6 @@ pub async fn live(State(context): Shared) -> impl IntoResponse {
     )
 }
 
-/// Returns the paths of the files that the CLI needs to connect. Local requests only; file permissions control who
-/// can read the files.
-#[utoipa::path(get, path = "/health/files",
-    responses((status = 200), (status = 404, body = strowger_api::ErrorBody)))]
 pub async fn files(
     State(context): Shared,
     ConnectInfo(peer): ConnectInfo<Peer>,
@@ -70,9 +64,6 @@ fn notes(context: &NodeContext) -> Vec<String> {
     notes.collect()
 }
 
-/// Readiness probe: the node has caught up with the log, has quorum and serves SIP on the addresses it holds. Local
-/// requests also get `notes`, which identify phones and do not affect readiness.
-#[utoipa::path(get, path = "/health/ready", responses((status = 200), (status = 503)))]
 pub async fn ready(
     State(context): Shared,
     ConnectInfo(peer): ConnectInfo<Peer>,
@@ -91,8 +82,6 @@ pub async fn ready(
     (status, axum::Json(answer))
 }
 
-/// Returns Prometheus metrics.
-#[utoipa::path(get, path = "/metrics", responses((status = 200, content_type = "text/plain")))]
 pub async fn metrics(State(context): Shared) -> impl IntoResponse {
     let cluster = context.cluster.figures();
     let now = context.now();

@@ -5,3 +5,21 @@ pub mod dead_letters;
 pub mod events;
 pub mod health;
 pub mod restore_hold;
+
+routes! {
+    alarm_list => strowger_service::operations::open_alarms::list,
+    events => events::connect,
+    alarm_acknowledge => strowger_service::operations::open_alarms::acknowledge,
+    dead_letter_list => dead_letters::list,
+    dead_letter_resend => dead_letters::resend,
+    dead_letter_discard => dead_letters::discard,
+    restore_status => restore_hold::list_holds,
+    restore_resume => restore_hold::resume_hold,
+    restore_discard => restore_hold::discard_hold,
+    metrics => health::metrics as unchecked,
+    backup => backup::take,
+    openapi_document => super::openapi::document,
+    health_live => health::live as unchecked,
+    health_ready => health::ready as unchecked,
+    health_files => health::files as unchecked,
+}

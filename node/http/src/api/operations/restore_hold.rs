@@ -17,8 +17,6 @@ use crate::limits;
 type Shared = State<Arc<NodeContext>>;
 type Holds = Json<Vec<api::RestoreHold>>;
 
-/// Lists the outbound work that is held since a restore.
-#[utoipa::path(get, path = "/v1/restore-holds", responses((status = 200, body = [api::RestoreHold])))]
 pub async fn list_holds(State(context): Shared) -> Holds {
     let state = context.state.read();
     Json(
@@ -32,18 +30,11 @@ pub async fn list_holds(State(context): Shared) -> Holds {
     )
 }
 
-/// Resumes one held item, or `all`, with its backlog. Returns the resumed items.
-#[utoipa::path(post, path = "/v1/restore-holds/{id}/resume", params(("id" = String, Path)),
-    responses((status = 200, body = [api::RestoreHold]), (status = 404, body = api::ErrorBody)))]
 pub async fn resume_hold(State(context): Shared, Path(id): Path<String>) -> Result<Holds, Refused> {
     let items = select(&context, &id)?;
     release(&context, &items, RestoreHoldChange::Resume(items.clone())).await
 }
 
-/// Drops the backlog of `callbacks` or `notifications`, and ends its hold. Returns the item.
-#[utoipa::path(post, path = "/v1/restore-holds/{id}/discard", params(("id" = String, Path)),
-    responses((status = 200, body = [api::RestoreHold]), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn discard_hold(
     State(context): Shared,
     Path(id): Path<String>,

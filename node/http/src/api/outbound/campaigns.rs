@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use jiff::tz::TimeZone;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::CampaignTestQuery;
 use strowger_core::call::data::Variables;
 use strowger_core::conversation::read::customers_at;
 use strowger_core::crm::customer::Customer;
@@ -45,8 +45,6 @@ pub(crate) fn seen(site: &Site, name: &str) -> Result<CampaignName, Refused> {
     })
 }
 
-/// Lists campaigns in site file order.
-#[utoipa::path(get, path = "/v1/campaigns", responses((status = 200, body = [api::Campaign])))]
 pub async fn list(State(context): Shared) -> Result<Json<Vec<api::Campaign>>, Refused> {
     let (_, site) = desk(&context)?;
     let own = scope();
@@ -78,9 +76,6 @@ async fn told(
     counting.await
 }
 
-/// Returns a campaign.
-#[utoipa::path(get, path = "/v1/campaigns/{name}", params(("name" = String, Path)),
-    responses((status = 200, body = api::Campaign), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path(name): Path<String>,
@@ -102,23 +97,10 @@ async fn shown(context: &NodeContext, name: &str) -> Result<Json<api::Campaign>,
         .ok_or_else(|| Refused::not_found(format!("campaign {name}")))
 }
 
-/// Pagination of a campaign preview.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Trial {
-    /// Cursor: `next` from the previous page.
-    after: Option<String>,
-    /// Number of customers to return, at most 100.
-    limit: Option<usize>,
-}
-
-/// Previews which customers a campaign's rule matches, and why. Creates no tasks.
-#[utoipa::path(get, path = "/v1/campaigns/{name}/try", params(("name" = String, Path), Trial),
-    responses((status = 200, body = api::CampaignTrial), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn trial(
     State(context): Shared,
     Path(name): Path<String>,
-    Query(trial): Query<Trial>,
+    Query(trial): Query<CampaignTestQuery>,
 ) -> Result<Json<api::CampaignTrial>, Refused> {
     let (_, site) = desk(&context)?;
     let name = seen(&site, &name)?;
@@ -177,9 +159,6 @@ fn tried(portion: &Portion, hides_names: bool) -> api::CampaignTrial {
     }
 }
 
-/// Pauses a campaign. Calls in progress continue.
-#[utoipa::path(post, path = "/v1/campaigns/{name}/pause", params(("name" = String, Path)),
-    responses((status = 200, body = api::Campaign), (status = 404, body = api::ErrorBody)))]
 pub async fn pause(
     State(context): Shared,
     Path(name): Path<String>,
@@ -187,9 +166,6 @@ pub async fn pause(
     turn(&context, &name, true).await
 }
 
-/// Resumes a paused campaign.
-#[utoipa::path(post, path = "/v1/campaigns/{name}/resume", params(("name" = String, Path)),
-    responses((status = 200, body = api::Campaign), (status = 404, body = api::ErrorBody)))]
 pub async fn resume(
     State(context): Shared,
     Path(name): Path<String>,
@@ -211,11 +187,6 @@ async fn turn(context: &NodeContext, name: &str, on: bool) -> Result<Json<api::C
     shown(context, name).await
 }
 
-/// Imports rows into a campaign's call list.
-#[utoipa::path(post, path = "/v1/campaigns/{name}/import", params(("name" = String, Path)),
-    request_body = api::TaskUpload,
-    responses((status = 200, body = api::TasksTaken), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn import(
     State(context): Shared,
     Path(name): Path<String>,

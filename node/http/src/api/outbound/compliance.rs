@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::ComplianceQuery;
 use strowger_core::ids::CampaignName;
 use strowger_core::outbound::compliance::read_compliance;
 use strowger_service::crm::customers::{desk, reading};
@@ -16,20 +16,10 @@ use strowger_service::{NodeContext, view};
 
 use super::campaigns::seen;
 
-/// The grouping of a compliance report.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Grouping {
-    /// One row per day instead of per 30-day period.
-    daily: Option<bool>,
-}
-
-/// Returns the answered and abandoned calls of a predictive campaign, oldest period first.
-#[utoipa::path(get, path = "/v1/campaigns/{name}/compliance", params(("name" = String, Path), Grouping),
-    responses((status = 200, body = [api::Compliance]), (status = 404, body = api::ErrorBody)))]
 pub async fn compliance_report(
     State(context): State<Arc<NodeContext>>,
     Path(name): Path<String>,
-    Query(grouping): Query<Grouping>,
+    Query(grouping): Query<ComplianceQuery>,
 ) -> Result<Json<Vec<api::Compliance>>, Refused> {
     let (tenant, site) = desk(&context)?;
     let campaign = (tenant, CampaignName::from(name.as_str()));

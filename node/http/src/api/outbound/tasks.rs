@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, Query, State};
 use jiff::tz::TimeZone;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::{DncList, DncQuery, TaskDropQuery, TaskQuery};
 use strowger_core::call::Caller;
 use strowger_core::crm::Direction;
 use strowger_core::crm::case::{CaseChange, CaseEdit};
@@ -44,30 +44,9 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Task filters.
-#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
-pub struct Wanted {
-    /// Filter by campaign.
-    campaign: Option<String>,
-    /// Filter by state: `due`, `dialling`, `again`, `done` or `never`.
-    state: Option<String>,
-    /// Filter by customer id.
-    customer: Option<String>,
-    /// Filter by phone number, in national or international format.
-    number: Option<String>,
-    /// Cursor: `next` from the previous page.
-    after: Option<String>,
-    /// Page size, at most 1,000.
-    limit: Option<usize>,
-}
-
-/// Lists campaign tasks, newest first.
-#[utoipa::path(get, path = "/v1/tasks", params(Wanted),
-    responses((status = 200, body = api::TaskPage), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn list(
     State(context): Shared,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<TaskQuery>,
 ) -> Result<Json<api::TaskPage>, Refused> {
     let (tenant, site) = desk(&context)?;
     let own = scope();
@@ -178,9 +157,6 @@ async fn found(context: &NodeContext, id: &str) -> Result<(TenantId, Task), Refu
     Ok((tenant, found))
 }
 
-/// Returns a task with its call attempts and their recordings.
-#[utoipa::path(get, path = "/v1/tasks/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::Task), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path(id): Path<String>,
@@ -199,10 +175,6 @@ pub async fn show(
     completing.await.map(Json)
 }
 
-/// Creates a task, unless the customer already has an open one in the campaign.
-#[utoipa::path(post, path = "/v1/tasks", request_body = api::TaskWish,
-    responses((status = 200, body = api::Task), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn create(
     State(context): Shared,
     Body(wish): Body<api::TaskWish>,
@@ -230,11 +202,6 @@ pub async fn create(
     Ok(Json(view::outbound::tasks::task(&found)))
 }
 
-/// Reschedules an open task. If it is a case's follow-up call, the case is updated too.
-#[utoipa::path(patch, path = "/v1/tasks/{id}", params(("id" = String, Path)),
-    request_body = api::TaskEdit,
-    responses((status = 200), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn edit(
     State(context): Shared,
     Path(id): Path<String>,
@@ -271,10 +238,6 @@ pub async fn edit(
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
-/// Reports a conversion that happened outside the call, or withdraws the report.
-#[utoipa::path(post, path = "/v1/tasks/{id}/conversion", params(("id" = String, Path)),
-    request_body = api::TaskConversion,
-    responses((status = 200), (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn convert(
     State(context): Shared,
     Path(id): Path<String>,
@@ -296,20 +259,10 @@ pub async fn convert(
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
-/// Task cancellation parameters.
-#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
-pub struct Reason {
-    /// Cancellation reason.
-    why: Option<String>,
-}
-
-/// Cancels a task. Its history is retained.
-#[utoipa::path(delete, path = "/v1/tasks/{id}", params(("id" = String, Path), Reason),
-    responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn remove(
     State(context): Shared,
     Path(id): Path<String>,
-    Query(reason): Query<Reason>,
+    Query(reason): Query<TaskDropQuery>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let (_, task) = found(&context, &id).await?;
     let change = TaskChange::Drop {
@@ -320,48 +273,25 @@ pub async fn remove(
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
-/// Do-not-call (DNC) list filters.
-#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
-pub struct Numbers {
-    /// Only this number.
-    number: Option<String>,
-    /// Cursor: the last number on the previous page.
-    after: Option<String>,
-    /// Page size, at most 1,000.
-    limit: Option<usize>,
-}
-
-/// Selects a do-not-call (DNC) list.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct DncList {
-    /// The client whose list to use. Defaults to a client-scoped token's client, otherwise to the global list.
-    client: Option<String>,
-}
-
-impl DncList {
-    fn resolve(&self, context: &NodeContext) -> Result<Option<ClientName>, Refused> {
-        let client = context.requested_client(&desk(context)?.1, self.client.as_deref())?;
-        if client.is_some() && !context.state.read().has_level(2) {
-            let what = "client do-not-call lists need feature level 2";
-            return Err(Refused(Fault::new(
-                code::REFUSED,
-                what,
-                "finish upgrading all nodes",
-            )));
-        }
-        Ok(client)
+fn dnc_client(query: &DncList, context: &NodeContext) -> Result<Option<ClientName>, Refused> {
+    let client = context.requested_client(&desk(context)?.1, query.client.as_deref())?;
+    if client.is_some() && !context.state.read().has_level(2) {
+        let what = "client do-not-call lists need feature level 2";
+        return Err(Refused(Fault::new(
+            code::REFUSED,
+            what,
+            "finish upgrading all nodes",
+        )));
     }
+    Ok(client)
 }
 
-/// Returns the do-not-call (DNC) list for campaigns.
-#[utoipa::path(get, path = "/v1/optouts", params(Numbers, DncList),
-    responses((status = 200, body = [api::OptOut]), (status = 400, body = api::ErrorBody)))]
 pub async fn opt_outs(
     State(context): Shared,
-    Query(wanted): Query<Numbers>,
+    Query(wanted): Query<DncQuery>,
     Query(list): Query<DncList>,
 ) -> Result<Json<Vec<api::OptOut>>, Refused> {
-    let client = list.resolve(&context)?;
+    let client = dnc_client(&list, &context)?;
     let (tenant, _) = desk(&context)?;
     let number = filled(wanted.number);
     let number = number
@@ -396,9 +326,6 @@ fn number_named(context: &NodeContext, text: &str) -> Result<E164, Refused> {
         .map_err(bad)
 }
 
-/// Adds numbers to the do-not-call (DNC) list. If any number is invalid, none is added.
-#[utoipa::path(post, path = "/v1/optouts", params(DncList), request_body = api::OptOutWish,
-    responses((status = 200), (status = 400, body = api::ErrorBody)))]
 pub async fn opt_out(
     State(context): Shared,
     Query(list): Query<DncList>,
@@ -417,7 +344,7 @@ pub async fn opt_out(
             .map_err(|why| Refused::bad_request(why, "correct the number; nothing was added"))
     });
     let numbers = numbers.collect::<Result<Vec<E164>, Refused>>()?;
-    let client = list.resolve(&context)?;
+    let client = dnc_client(&list, &context)?;
     if client.is_some() {
         context.count_change(&Bearer::present()?)?;
     }
@@ -427,16 +354,13 @@ pub async fn opt_out(
     Ok(Json(serde_json::json!({ "numbers": numbers.len() })))
 }
 
-/// Removes a number from the do-not-call (DNC) list.
-#[utoipa::path(delete, path = "/v1/optouts/{number}", params(("number" = String, Path), DncList),
-    responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn opt_in(
     State(context): Shared,
     Path(number): Path<String>,
     Query(list): Query<DncList>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let found = number_named(&context, &number)?;
-    if let Some(client) = list.resolve(&context)? {
+    if let Some(client) = dnc_client(&list, &context)? {
         let change = TaskChange::ClientOptIn {
             client,
             number: found,

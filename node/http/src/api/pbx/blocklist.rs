@@ -25,8 +25,6 @@ type Shared = State<Arc<NodeContext>>;
 /// Caller patterns in one request, so that its log entry does not delay calls.
 const PATTERNS_MAX: usize = 1_000;
 
-/// Lists blocked callers.
-#[utoipa::path(get, path = "/v1/blocklist", responses((status = 200, body = [api::BlockedCaller])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::BlockedCaller>> {
     Json(
         context
@@ -39,9 +37,6 @@ pub async fn list(State(context): Shared) -> Json<Vec<api::BlockedCaller>> {
     )
 }
 
-/// Blocks callers: all of them, or none. Returns their entries.
-#[utoipa::path(post, path = "/v1/blocklist", request_body = api::NewBlock,
-    responses((status = 200, body = [api::BlockedCaller]), (status = 400, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn add(
     State(context): Shared,
     Body(new): Body<api::NewBlock>,
@@ -102,9 +97,6 @@ pub async fn add(
     Ok(Json(stored.map(blocked_caller).collect()))
 }
 
-/// Unblocks a number, a prefix or `anonymous`.
-#[utoipa::path(delete, path = "/v1/blocklist/{caller}", params(("caller" = String, Path)),
-    responses((status = 200), (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody)))]
 pub async fn remove(
     State(context): Shared,
     Path(caller): Path<String>,

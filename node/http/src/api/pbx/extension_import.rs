@@ -28,13 +28,6 @@ pub struct Wish {
     dry_run: bool,
 }
 
-/// Imports extensions with existing passwords into the active site configuration, or updates them.
-///
-/// Accepts JSON, or raw `text/csv` with `file`, `replace` and `dry_run` as query parameters.
-#[utoipa::path(post, path = "/v1/extensions/import", request_body = api::ExtensionImport,
-    responses((status = 200, body = api::ExtensionsImported), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn import(
     State(context): State<Arc<NodeContext>>,
     Query(wish): Query<Wish>,

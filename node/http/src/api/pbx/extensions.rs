@@ -14,8 +14,6 @@ use crate::api::security::failed_logins;
 type Shared = State<Arc<NodeContext>>;
 type One<T> = Result<Json<T>, Refused>;
 
-/// Lists extensions.
-#[utoipa::path(get, path = "/v1/extensions", responses((status = 200, body = [api::ExtensionInfo])))]
 pub async fn extensions(State(context): Shared) -> Json<Vec<api::ExtensionInfo>> {
     Json(all_extensions(&context).await)
 }
@@ -30,9 +28,6 @@ async fn all_extensions(context: &NodeContext) -> Vec<api::ExtensionInfo> {
     list
 }
 
-/// Returns an extension.
-#[utoipa::path(get, path = "/v1/extensions/{number}", params(("number" = String, Path)),
-    responses((status = 200, body = api::ExtensionInfo), (status = 404, body = api::ErrorBody)))]
 pub async fn extension(
     State(context): Shared,
     Path(number): Path<String>,
@@ -41,8 +36,6 @@ pub async fn extension(
     one(list, "extension", &number, |one| &one.extension)
 }
 
-/// Lists SIP registrations.
-#[utoipa::path(get, path = "/v1/registrations", responses((status = 200, body = [api::Registration])))]
 pub async fn registrations(State(context): Shared) -> Json<Vec<api::Registration>> {
     Json(view::pbx::registrations(&context.state.read()))
 }

@@ -14,27 +14,17 @@ use crate::api::named::one;
 type Shared = State<Arc<NodeContext>>;
 type One<T> = Result<Json<T>, Refused>;
 
-/// Lists business hours schedules.
-#[utoipa::path(get, path = "/v1/hours", responses((status = 200, body = [api::Hours])))]
 pub async fn all_hours(State(context): Shared) -> Json<Vec<api::Hours>> {
     let now = context.now();
     Json(view::pbx::hours(&context.state.read(), now))
 }
 
-/// Returns a business hours schedule.
-#[utoipa::path(get, path = "/v1/hours/{name}", params(("name" = String, Path)),
-    responses((status = 200, body = api::Hours), (status = 404, body = api::ErrorBody)))]
 pub async fn hours(State(context): Shared, Path(name): Path<String>) -> One<api::Hours> {
     let now = context.now();
     let list = view::pbx::hours(&context.state.read(), now);
     one(list, "hours", &name, |hours| &hours.name)
 }
 
-/// Returns the business hours for a past or future date, according to the active site configuration.
-#[utoipa::path(get, path = "/v1/hours/{name}/days/{date}",
-    params(("name" = String, Path), ("date" = String, Path)),
-    responses((status = 200, body = api::HoursDay), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn hours_day(
     State(context): Shared,
     Path((name, date)): Path<(String, String)>,

@@ -33,8 +33,6 @@ pub struct Wish {
     dry_run: bool,
 }
 
-/// Lists provisioned phones.
-#[utoipa::path(get, path = "/v1/phones", responses((status = 200, body = [api::Phone])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::Phone>> {
     let ports = context.phone_files.ports();
     let state = context.state.read();
@@ -43,9 +41,6 @@ pub async fn list(State(context): Shared) -> Json<Vec<api::Phone>> {
     Json(phones.map(|row| shown(row, site(row), ports)).collect())
 }
 
-/// Returns a provisioned phone.
-#[utoipa::path(get, path = "/v1/phones/{mac}", params(("mac" = String, Path)),
-    responses((status = 200, body = api::Phone), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path(mac): Path<String>,
@@ -53,10 +48,6 @@ pub async fn show(
     present(&context, mac_of(&mac)?)
 }
 
-/// Adds a phone for provisioning. It can fetch its configuration and password from any node.
-#[utoipa::path(post, path = "/v1/phones", request_body = api::PhoneWish,
-    responses((status = 200, body = api::Phone), (status = 400, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn add(
     State(context): Shared,
     Body(wish): Body<api::PhoneWish>,
@@ -71,12 +62,6 @@ pub async fn add(
     present(&context, mac)
 }
 
-/// Adds or updates provisioned phones in one atomic import.
-///
-/// Accepts JSON, or raw `text/csv` with `file` and `dry_run` as query parameters.
-#[utoipa::path(post, path = "/v1/phones/import", request_body = api::PhoneImport,
-    responses((status = 200, body = api::PhonesImported), (status = 409, body = api::ErrorBody),
-        (status = 422, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn import(
     State(context): Shared,
     Query(wish): Query<Wish>,
@@ -146,10 +131,6 @@ pub async fn import(
     }))
 }
 
-/// Allows a phone to fetch a password again, for example after a factory reset.
-#[utoipa::path(post, path = "/v1/phones/{mac}/renew", params(("mac" = String, Path)),
-    responses((status = 200, body = api::Phone), (status = 404, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn renew(
     State(context): Shared,
     Path(mac): Path<String>,
@@ -165,10 +146,6 @@ pub async fn renew(
     present(&context, phone)
 }
 
-/// Removes a phone and revokes its SIP credentials, so it can no longer register.
-#[utoipa::path(delete, path = "/v1/phones/{mac}", params(("mac" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn remove(
     State(context): Shared,
     Path(mac): Path<String>,

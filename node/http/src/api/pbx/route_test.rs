@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Query, State};
 use jiff::tz::TimeZone;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::RouteTestQuery;
 use strowger_core::ids::TrunkName;
 use strowger_core::site::Site;
 use strowger_core::time::TimeMs;
@@ -18,17 +18,6 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 type One<T> = Result<Json<T>, Refused>;
-
-/// Route test parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Imagined {
-    /// The caller: an extension or an external number.
-    from: String,
-    /// The dialled number.
-    to: String,
-    /// Call time: RFC 3339, or a date or time in the tenant's time zone. Defaults to now.
-    at: Option<String>,
-}
 
 /// The site in force, and the time zone of its tenant.
 pub(crate) fn site_in_force(context: &NodeContext) -> Result<(Arc<Site>, TimeZone), Refused> {
@@ -59,11 +48,10 @@ pub(crate) fn time_asked(
     })
 }
 
-/// Tests how a call would be routed, without placing it.
-#[utoipa::path(get, path = "/v1/route", params(Imagined),
-    responses((status = 200, body = api::RouteTest), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
-pub async fn route(State(context): Shared, Query(call): Query<Imagined>) -> One<api::RouteTest> {
+pub async fn route(
+    State(context): Shared,
+    Query(call): Query<RouteTestQuery>,
+) -> One<api::RouteTest> {
     let (site, zone) = site_in_force(&context)?;
     let is_number = |text: &str| (1..=limits::USER_BYTES_MAX).contains(&text.len());
     if !is_number(&call.from) || !is_number(&call.to) {

@@ -17,9 +17,6 @@ use crate::api::call::ladder::{carried, message};
 /// The latest messages shown of each method.
 const MESSAGES_MAX: usize = 40;
 
-/// Returns the latest 40 REGISTER and 40 OPTIONS messages of a trunk.
-#[utoipa::path(get, path = "/v1/trunks/{name}/trace", params(("name" = String, Path)),
-    responses((status = 200, body = api::SipTrace), (status = 404, body = api::ErrorBody)))]
 pub async fn trunk_trace(
     State(context): State<Arc<NodeContext>>,
     Path(name): Path<String>,
@@ -48,9 +45,6 @@ pub async fn trunk_trace(
     Ok(Json(trace(&context, thread, &peers).await))
 }
 
-/// Returns the latest 40 REGISTER and 40 OPTIONS messages of an extension, including failed registrations.
-#[utoipa::path(get, path = "/v1/extensions/{number}/trace", params(("number" = String, Path)),
-    responses((status = 200, body = api::SipTrace), (status = 404, body = api::ErrorBody)))]
 pub async fn extension_trace(
     State(context): State<Arc<NodeContext>>,
     Path(number): Path<String>,

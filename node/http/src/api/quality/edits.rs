@@ -27,10 +27,6 @@ use crate::limits;
 /// Audio may run this much longer than the call's timestamps say.
 const POSITION_SLACK_MS: u64 = 2_000;
 
-/// Opens a review or calibration, or returns the existing one for this contact, agent and scorecard.
-#[utoipa::path(post, path = "/v1/reviews", request_body = api::NewReview,
-    responses((status = 200, body = api::ReviewDetail), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn open_review(State(context): Shared, Body(new): Body<api::NewReview>) -> Detail {
     if site(&context).is_none_or(|site| site.quality.scorecards.is_empty()) {
         let next = "add a [[scorecard]]; see `strowger site explain scorecard`";
@@ -92,10 +88,6 @@ pub(super) fn contact(context: &NodeContext, text: &str) -> Result<Contact, Refu
     })
 }
 
-/// Submits the scorecard. This publishes a review to its agent; in a calibration it replaces the reviewer's own score.
-#[utoipa::path(post, path = "/v1/reviews/{id}/evaluations", params(("id" = String, Path)), request_body = api::NewEvaluation,
-    responses((status = 200, body = api::ReviewDetail), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn score_review(
     State(context): Shared,
     Path(id): Path<String>,
@@ -135,10 +127,6 @@ fn permit_ruling(context: &NodeContext, row: &ReviewRow) -> Result<(), Refused> 
     Ok(())
 }
 
-/// Adds a comment, at a position in the recording or on a message.
-#[utoipa::path(post, path = "/v1/reviews/{id}/comments", params(("id" = String, Path)), request_body = api::NewReviewComment,
-    responses((status = 200, body = api::ReviewDetail), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn add_comment(
     State(context): Shared,
     Path(id): Path<String>,
@@ -194,9 +182,6 @@ fn position(
     Ok(new.at_ms)
 }
 
-/// Deletes one of the requester's comments. Administrators can delete any.
-#[utoipa::path(delete, path = "/v1/reviews/{id}/comments/{comment}", params(("id" = String, Path), ("comment" = u64, Path)),
-    responses((status = 200, body = api::ReviewDetail), (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn delete_comment(
     State(context): Shared,
     Path((id, comment)): Path<(String, u64)>,
@@ -209,10 +194,6 @@ pub async fn delete_comment(
     .await
 }
 
-/// Acknowledges or disputes a score as its agent. A reviewer's reply upholds the score and returns it to the agent.
-#[utoipa::path(post, path = "/v1/reviews/{id}/replies", params(("id" = String, Path)), request_body = api::NewReviewReply,
-    responses((status = 200, body = api::ReviewDetail), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn reply_to_review(
     State(context): Shared,
     Path(id): Path<String>,
@@ -231,16 +212,10 @@ pub async fn reply_to_review(
     act(&context, row, action).await
 }
 
-/// Closes a calibration, which reveals every reviewer's ratings.
-#[utoipa::path(post, path = "/v1/reviews/{id}/close", params(("id" = String, Path)),
-    responses((status = 200, body = api::ReviewDetail), (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn close_calibration(State(context): Shared, Path(id): Path<String>) -> Detail {
     act(&context, find(&context, &id)?, ReviewAction::Close).await
 }
 
-/// Deletes an unscored review. Administrators can also delete a scored one, which withdraws its score.
-#[utoipa::path(delete, path = "/v1/reviews/{id}", params(("id" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn delete_review(
     State(context): Shared,
     Path(id): Path<String>,

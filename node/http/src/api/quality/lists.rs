@@ -2,8 +2,8 @@
 
 use axum::Json;
 use axum::extract::{Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::{ReviewFilter, ReviewQuery, ScoresQuery};
 use strowger_core::ids::{AgentId, ClientName, QueueName, ReviewId};
 use strowger_core::quality::score::{ScoreRow, scores};
 use strowger_core::quality::store::{Index, indexed};
@@ -14,7 +14,7 @@ use strowger_service::error::Refused;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::security::principal::{Bearer, scope};
 use strowger_service::{NodeContext, view};
-use strowger_statistics::quality::{ScoresBy, grouped};
+use strowger_statistics::quality::grouped;
 use strowger_statistics::{Of, period};
 
 use super::Shared;
@@ -22,75 +22,33 @@ use super::edits::contact;
 use crate::api::call::cdrs::{site, zone};
 use crate::limits;
 
-/// Filters of reviews and scores.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct Selection {
-    /// Only this agent.
-    agent: Option<String>,
-    /// Only this queue.
-    queue: Option<String>,
-    /// Only this client.
-    client: Option<String>,
-    /// Only this scorecard.
-    scorecard: Option<String>,
-    /// Only scores that count in this period, such as `7d` or `2026-11`. Statistics default to `30d`.
-    period: Option<String>,
-}
-
-/// Further filters and paging of the review list.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct Listing {
-    /// `pending`, `scored`, `acknowledged`, `disputed`, `calibrating` or `calibrated`.
-    state: Option<String>,
-    /// Only reviews of this call, recording or conversation.
-    contact: Option<String>,
-    /// Continue after this review.
-    after: Option<String>,
-    /// Default 100, maximum 1,000.
-    limit: Option<usize>,
-}
-
-/// The grouping of scores.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct Grouping {
-    /// Defaults to `agent`.
-    #[serde(default)]
-    #[param(inline)]
-    by: ScoresBy,
-}
-
-impl Selection {
-    /// Resolves names and prefixes. Agents and clients filter literally, since they cannot list all they may name.
-    fn resolved(mut self, context: &NodeContext) -> Result<Self, Refused> {
-        if matches!(scope(), AccessScope::Everything | AccessScope::Queues(_)) {
-            self.agent = context.named(Of::Agent, self.agent.as_deref())?;
-            self.queue = context.named(Of::Queue, self.queue.as_deref())?;
-        }
-        if scope().is_everything() {
-            self.client = context.named(Of::Client, self.client.as_deref())?;
-        }
-        Ok(self)
+/// Resolves names and prefixes. Agents and clients filter literally, since they cannot list all they may name.
+fn resolve_filter(mut query: ReviewFilter, context: &NodeContext) -> Result<ReviewFilter, Refused> {
+    if matches!(scope(), AccessScope::Everything | AccessScope::Queues(_)) {
+        query.agent = context.named(Of::Agent, query.agent.as_deref())?;
+        query.queue = context.named(Of::Queue, query.queue.as_deref())?;
     }
-
-    fn matches(
-        &self,
-        agent: &AgentId,
-        queue: Option<&QueueName>,
-        client: Option<&ClientName>,
-        scorecard: &str,
-    ) -> bool {
-        [
-            (&self.agent, Some(agent.as_str())),
-            (&self.queue, queue.map(QueueName::as_str)),
-            (&self.client, client.map(ClientName::as_str)),
-            (&self.scorecard, Some(scorecard)),
-        ]
-        .iter()
-        .all(|(filter, value)| filter.is_none() || filter.as_deref() == *value)
+    if scope().is_everything() {
+        query.client = context.named(Of::Client, query.client.as_deref())?;
     }
+    Ok(query)
+}
+
+fn matches_filter(
+    query: &ReviewFilter,
+    agent: &AgentId,
+    queue: Option<&QueueName>,
+    client: Option<&ClientName>,
+    scorecard: &str,
+) -> bool {
+    [
+        (&query.agent, Some(agent.as_str())),
+        (&query.queue, queue.map(QueueName::as_str)),
+        (&query.client, client.map(ClientName::as_str)),
+        (&query.scorecard, Some(scorecard)),
+    ]
+    .iter()
+    .all(|(filter, value)| filter.is_none() || filter.as_deref() == *value)
 }
 
 fn parse_period(context: &NodeContext, text: &str) -> Result<(TimeMs, TimeMs), Refused> {
@@ -112,15 +70,12 @@ fn parse_state(text: &str) -> Result<ReviewState, Refused> {
     })
 }
 
-/// Lists reviews, newest first. Agents and readers get only scored ones.
-#[utoipa::path(get, path = "/v1/reviews", params(Selection, Listing),
-    responses((status = 200, body = [api::ReviewSummary]), (status = 400, body = api::ErrorBody)))]
 pub async fn list_reviews(
     State(context): Shared,
-    Query(selection): Query<Selection>,
-    Query(listing): Query<Listing>,
+    Query(selection): Query<ReviewFilter>,
+    Query(listing): Query<ReviewQuery>,
 ) -> Result<Json<Vec<api::ReviewSummary>>, Refused> {
-    let (bearer, selection) = (Bearer::present()?, selection.resolved(&context)?);
+    let (bearer, selection) = (Bearer::present()?, resolve_filter(selection, &context)?);
     let period = selection
         .period
         .as_deref()
@@ -161,7 +116,8 @@ pub async fn list_reviews(
         let is_listed = |row: &ReviewRow| {
             bearer.sees_review(row)
                 && state.is_none_or(|state| state == row.state)
-                && selection.matches(
+                && matches_filter(
+                    &selection,
                     &row.work.agent,
                     row.work.queue.as_ref(),
                     row.work.client.as_ref(),
@@ -179,21 +135,19 @@ pub async fn list_reviews(
     list.await.map(Json)
 }
 
-/// Returns mean scores, pass rates and critical errors, by the date of scoring.
-#[utoipa::path(get, path = "/v1/quality/scores", params(Selection, Grouping),
-    responses((status = 200, body = [api::QualityScores]), (status = 400, body = api::ErrorBody)))]
 pub async fn quality_scores(
     State(context): Shared,
-    Query(selection): Query<Selection>,
-    Query(grouping): Query<Grouping>,
+    Query(selection): Query<ReviewFilter>,
+    Query(grouping): Query<ScoresQuery>,
 ) -> Result<Json<Vec<api::QualityScores>>, Refused> {
-    let (scope, selection) = (scope(), selection.resolved(&context)?);
+    let (scope, selection) = (scope(), resolve_filter(selection, &context)?);
     let (from, to) = parse_period(&context, selection.period.as_deref().unwrap_or("30d"))?;
     let (site, zone) = (site(&context).unwrap_or_default(), zone(&context));
     let groups = reading(&context, move |rows| {
         let selected = scores(rows, from, to).filter(|row| {
             scope.sees_score(row)
-                && selection.matches(
+                && matches_filter(
+                    &selection,
                     &row.agent,
                     row.queue.as_ref(),
                     row.client.as_ref(),
@@ -205,8 +159,6 @@ pub async fn quality_scores(
     groups.await.map(Json)
 }
 
-/// Returns the requester's reviewer name, role and available scorecards.
-#[utoipa::path(get, path = "/v1/quality", responses((status = 200, body = api::QualityContext)))]
 pub async fn quality_context(State(context): Shared) -> Result<Json<api::QualityContext>, Refused> {
     let (bearer, site) = (Bearer::present()?, site(&context).unwrap_or_default());
     let available = site

@@ -5,11 +5,10 @@ pub(super) mod lists;
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
-use axum::routing::{delete, get, post};
-use axum::{Json, Router};
 use strowger_api as api;
 use strowger_core::call::cdr::record_of;
 use strowger_core::quality::store::read_review;
@@ -24,44 +23,29 @@ use strowger_service::{NodeContext, view};
 
 use super::call::cdrs::site;
 
+routes! {
+    review_list => lists::list_reviews,
+    review_show => show_review,
+    review_playback => review_audio,
+    review_transcript => review_transcript,
+    review_add => edits::open_review,
+    review_score => edits::score_review,
+    review_comment => edits::add_comment,
+    review_remove_comment => edits::delete_comment,
+    review_reply => edits::reply_to_review,
+    review_close => edits::close_calibration,
+    review_remove => edits::delete_review,
+    review_scores => lists::quality_scores,
+    review_context => lists::quality_context,
+}
+
 type Shared = State<Arc<NodeContext>>;
 type Detail = Result<Json<api::ReviewDetail>, Refused>;
 
-pub(super) fn routes() -> Router<Arc<NodeContext>> {
-    Router::new()
-        .route("/v1/quality", get(lists::quality_context))
-        .route("/v1/quality/scores", get(lists::quality_scores))
-        .route(
-            "/v1/reviews",
-            get(lists::list_reviews).post(edits::open_review),
-        )
-        .route(
-            "/v1/reviews/{id}",
-            get(show_review).delete(edits::delete_review),
-        )
-        .route("/v1/reviews/{id}/audio", get(review_audio))
-        .route("/v1/reviews/{id}/transcript", get(review_transcript))
-        .route("/v1/reviews/{id}/evaluations", post(edits::score_review))
-        .route("/v1/reviews/{id}/comments", post(edits::add_comment))
-        .route(
-            "/v1/reviews/{id}/comments/{comment}",
-            delete(edits::delete_comment),
-        )
-        .route("/v1/reviews/{id}/replies", post(edits::reply_to_review))
-        .route("/v1/reviews/{id}/close", post(edits::close_calibration))
-}
-
-/// Returns a review with its scorecard, ratings, comments and replies.
-#[utoipa::path(get, path = "/v1/reviews/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::ReviewDetail), (status = 404, body = api::ErrorBody)))]
 pub async fn show_review(State(context): Shared, Path(id): Path<String>) -> Detail {
     detail(&context, &find(&context, &id)?)
 }
 
-/// Downloads the reviewed call as stereo WAV. Agents can play their own, unless it was transferred.
-#[utoipa::path(get, path = "/v1/reviews/{id}/audio", params(("id" = String, Path)),
-    responses((status = 200, content_type = "audio/wav"), (status = 404, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn review_audio(
     State(context): Shared,
     Path(id): Path<String>,
@@ -73,9 +57,6 @@ pub async fn review_audio(
     super::recording::hear(&context, (recording, listener), &headers).await
 }
 
-/// Returns the reviewed call's transcript, to those who may play it.
-#[utoipa::path(get, path = "/v1/reviews/{id}/transcript", params(("id" = String, Path)),
-    responses((status = 200, body = api::Transcript), (status = 404, body = api::ErrorBody)))]
 pub async fn review_transcript(
     State(context): Shared,
     Path(id): Path<String>,

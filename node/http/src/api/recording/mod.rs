@@ -10,8 +10,8 @@ use axum::body::Body as Sound;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::{AudioQuery, Format, PlayAt, RecordingQuery};
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::{CallId, Extension, RecordingId, TenantId};
 use strowger_core::ports::Table;
@@ -38,46 +38,33 @@ use super::call::dial::ring;
 use super::reverse_scan::Backward;
 use crate::limits;
 
+routes! {
+    recording_list => list,
+    recording_show => show,
+    recording_export => sound,
+    recording_link => link,
+    recording_play => play,
+    recording_mark => review,
+    recording_hold => hold,
+    recording_remove => remove,
+}
+
 type Shared = State<Arc<NodeContext>>;
 
-/// Recording filters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Asked {
-    /// Number of most recent recordings. Default 100, maximum 1,000.
-    last: Option<usize>,
-    /// Only recordings before this cursor.
-    before: Option<String>,
-    /// Filter by queue name or name prefix.
-    queue: Option<String>,
-    /// Filter by agent id or name, or a prefix of either.
-    agent: Option<String>,
-    /// Started at or after this time: RFC 3339, a local date or time, `today` or `yesterday`.
-    from: Option<String>,
-    /// Started before this time.
-    to: Option<String>,
-    /// Calling or called number, in any format.
-    number: Option<String>,
+fn matches_query(query: &RecordingQuery, row: &RecordingRow) -> bool {
+    let is_queue = |queue: &String| {
+        let mut queues = row.queue.iter().chain(&row.queues);
+        queues.any(|own| own.as_str() == queue)
+    };
+    let is_agent = |agent: &String| row.agents.iter().any(|own| own.as_str() == agent);
+    query.queue.as_ref().is_none_or(is_queue) && query.agent.as_ref().is_none_or(is_agent)
 }
 
-impl Asked {
-    fn fits(&self, row: &RecordingRow) -> bool {
-        let is_queue = |queue: &String| {
-            let mut queues = row.queue.iter().chain(&row.queues);
-            queues.any(|own| own.as_str() == queue)
-        };
-        let is_agent = |agent: &String| row.agents.iter().any(|own| own.as_str() == agent);
-        self.queue.as_ref().is_none_or(is_queue) && self.agent.as_ref().is_none_or(is_agent)
-    }
-}
-
-/// Lists recordings, newest first.
-#[utoipa::path(get, path = "/v1/recordings", params(Asked),
-    responses((status = 200, body = [api::Recording]), (status = 400, body = api::ErrorBody)))]
 pub async fn list(
     State(context): Shared,
-    Query(asked): Query<Asked>,
+    Query(asked): Query<RecordingQuery>,
 ) -> Result<Json<Vec<api::Recording>>, Refused> {
-    let asked = Asked {
+    let asked = RecordingQuery {
         queue: context.named(Of::Queue, asked.queue.as_deref())?,
         agent: context.named(Of::Agent, asked.agent.as_deref())?,
         ..asked
@@ -107,7 +94,7 @@ pub async fn list(
             }
             let found = page.iter();
             let found = found.filter_map(|(_, value)| decode_row::<RecordingRow>(value));
-            let found = found.filter(|row| asked.fits(row) && scope.sees_recording(row));
+            let found = found.filter(|row| matches_query(&asked, row) && scope.sees_recording(row));
             let found = found
                 .filter(|row| Some(row.began_at) >= from && to.is_none_or(|to| row.began_at < to));
             let found = found.filter(|row| {
@@ -179,9 +166,6 @@ pub(super) fn find(context: &NodeContext, id: &str) -> Result<RecordingRow, Refu
     Ok(row)
 }
 
-/// Returns a recording with its duration, gaps and replica count.
-#[utoipa::path(get, path = "/v1/recordings/{id}", params(("id" = String, Path)),
-    responses((status = 200, body = api::Recording), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path(id): Path<String>,
@@ -209,34 +193,10 @@ pub async fn show(
     }))
 }
 
-/// Audio file format.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, utoipa::ToSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum Format {
-    /// WAV, seekable.
-    #[default]
-    Wav,
-    /// Ogg Opus, a fifth of the size.
-    Opus,
-}
-
-/// Download parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Wanted {
-    /// Defaults to WAV.
-    #[serde(default)]
-    format: Format,
-}
-
-/// Downloads a recording as stereo audio: the customer on one channel, all other parties on the other. Gaps are
-/// marked.
-#[utoipa::path(get, path = "/v1/recordings/{id}/sound", params(("id" = String, Path), Wanted),
-    responses((status = 200, content_type = "audio/wav"), (status = 404, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn sound(
     State(context): Shared,
     Path(id): Path<String>,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<AudioQuery>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
     let row = find(&context, &id)?;
@@ -387,10 +347,6 @@ pub(super) async fn hear(
         .into_response())
 }
 
-/// Creates a browser playback link that is valid for one hour and needs no token.
-#[utoipa::path(post, path = "/v1/recordings/{id}/link", params(("id" = String, Path)),
-    responses((status = 200, body = api::RecordingLink), (status = 404, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn link(
     State(context): Shared,
     Path(id): Path<String>,
@@ -427,18 +383,6 @@ pub async fn open(
     within(bearer, deed, answering).await
 }
 
-/// The phone to play a recording on.
-#[derive(Debug, Deserialize, utoipa::ToSchema)]
-pub struct PlayAt {
-    /// Extension number.
-    pub(super) at: String,
-}
-
-/// Calls a phone and plays a recording. DTMF 4 rewinds and 6 skips ahead by ten seconds.
-#[utoipa::path(post, path = "/v1/recordings/{id}/play", params(("id" = String, Path)),
-    request_body = PlayAt,
-    responses((status = 200), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn play(
     State(context): Shared,
     Path(id): Path<String>,
@@ -492,11 +436,6 @@ async fn change(
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
-/// Sets a recording's score and comment, which are visible to the recorded agents.
-#[utoipa::path(put, path = "/v1/recordings/{id}/review", params(("id" = String, Path)),
-    request_body = api::ReviewWish,
-    responses((status = 200), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn review(
     State(context): Shared,
     Path(id): Path<String>,
@@ -506,11 +445,6 @@ pub async fn review(
     change(&context, &id, RecordingChange::Review { mark, text }).await
 }
 
-/// Places or releases a legal hold, which exempts a recording from the retention period.
-#[utoipa::path(put, path = "/v1/recordings/{id}/hold", params(("id" = String, Path)),
-    request_body = api::HoldWish,
-    responses((status = 200), (status = 404, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn hold(
     State(context): Shared,
     Path(id): Path<String>,
@@ -519,10 +453,6 @@ pub async fn hold(
     change(&context, &id, RecordingChange::Hold(wish.on)).await
 }
 
-/// Deletes a recording. Its audio is purged within ten minutes.
-#[utoipa::path(delete, path = "/v1/recordings/{id}", params(("id" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn remove(
     State(context): Shared,
     Path(id): Path<String>,

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Query, State};
 use jiff::tz::TimeZone;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::AuditQuery;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::access::AuditRow;
 use strowger_core::state::decode_row;
@@ -18,21 +18,6 @@ use strowger_service::{NodeContext, tenant};
 use crate::api::call::cdrs::{cursor, moment};
 use crate::api::reverse_scan::Backward;
 use crate::limits;
-
-/// Audit log filters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Asked {
-    /// Number of most recent entries. Default 100, maximum 1,000.
-    last: Option<usize>,
-    /// Only entries before this cursor.
-    before: Option<String>,
-    /// Start time, inclusive: RFC 3339, or a date in the tenant's time zone.
-    from: Option<String>,
-    /// End time, exclusive.
-    to: Option<String>,
-    /// Filter by token name or id.
-    by: Option<String>,
-}
 
 /// The conditions that an entry must meet.
 struct Wanted {
@@ -52,12 +37,9 @@ impl Wanted {
     }
 }
 
-/// Lists audit log entries, newest first.
-#[utoipa::path(get, path = "/v1/audit", params(Asked),
-    responses((status = 200, body = [api::AuditEntry]), (status = 400, body = api::ErrorBody)))]
 pub async fn list(
     State(context): State<Arc<NodeContext>>,
-    Query(asked): Query<Asked>,
+    Query(asked): Query<AuditQuery>,
 ) -> Result<Json<Vec<api::AuditEntry>>, Refused> {
     let zone = {
         let state = context.state.read();

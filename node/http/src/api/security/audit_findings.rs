@@ -4,25 +4,12 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use serde::Serialize;
+use strowger_api::ops::AuditFinding;
 use strowger_core::security::access::Role;
 use strowger_core::site::{LimitSpec, Secure, Site, TrunkSpec};
 use strowger_service::NodeContext;
 use strowger_site::range;
 
-/// A risk in the configuration.
-#[derive(Debug, Serialize, utoipa::ToSchema)]
-pub struct AuditFinding {
-    /// The risk.
-    what: String,
-    /// The objects that have it.
-    about: Vec<String>,
-    /// How to remove it.
-    next: String,
-}
-
-/// List security findings in the site configuration and tokens.
-#[utoipa::path(get, path = "/v1/audit/findings", responses((status = 200, body = [AuditFinding])))]
 pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<AuditFinding>> {
     let site = crate::api::call::cdrs::site(&context);
     let mut all: Vec<AuditFinding> = site.iter().flat_map(|site| of_site(site)).collect();

@@ -21,8 +21,6 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Lists IP addresses banned after failed authentication or account scanning.
-#[utoipa::path(get, path = "/v1/bans", responses((status = 200, body = [api::Ban])))]
 pub async fn bans(State(context): Shared) -> Json<Vec<api::Ban>> {
     Json(view::security::limits::bans(&context.state.read()))
 }
@@ -36,10 +34,6 @@ fn network_of(source: &str) -> Result<IpNet, Refused> {
     })
 }
 
-/// Temporarily bans an IP address or network. Phones already registered from it are unaffected.
-#[utoipa::path(post, path = "/v1/bans", request_body = api::NewBan,
-    responses((status = 200, body = api::Banned), (status = 400, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn ban(
     State(context): Shared,
     ConnectInfo(peer): ConnectInfo<Peer>,
@@ -81,10 +75,6 @@ pub async fn ban(
     }))
 }
 
-/// Lifts a ban. The source is banned again if the abuse continues.
-#[utoipa::path(delete, path = "/v1/bans/{source}", params(("source" = String, Path)),
-    responses((status = 200), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn lift(
     State(context): Shared,
     Path(source): Path<String>,

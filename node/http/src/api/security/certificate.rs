@@ -20,17 +20,10 @@ type Shared = State<Arc<NodeContext>>;
 
 const SECRET: &str = "public certificate";
 
-/// Describes the installed certificate. The key is never returned.
-#[utoipa::path(get, path = "/v1/certificate",
-    responses((status = 200, body = api::InstalledCertificate), (status = 404, body = api::ErrorBody)))]
 pub async fn show(State(context): Shared) -> Result<Json<api::InstalledCertificate>, Refused> {
     Ok(Json(installed(&context).ok_or_else(missing)?.summary))
 }
 
-/// Installs or replaces the certificate for the `[web]` name on all nodes. Connections and calls continue.
-#[utoipa::path(put, path = "/v1/certificate", request_body = api::CertificateUpload,
-    responses((status = 200, body = api::InstalledCertificate), (status = 400, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody)))]
 pub async fn install(
     State(context): Shared,
     Json(upload): Json<api::CertificateUpload>,
@@ -58,8 +51,6 @@ pub async fn install(
     Ok(Json(certificate.summary))
 }
 
-/// Removes the certificate. Nodes fall back to `[tls]` in their node files, or to the cluster's CA.
-#[utoipa::path(delete, path = "/v1/certificate", responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn remove(State(context): Shared) -> Result<Json<Value>, Refused> {
     installed(&context).ok_or_else(missing)?;
     store(&context, None).await?;

@@ -12,8 +12,6 @@ use strowger_service::{NodeContext, tenant, view};
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Lists outbound call limits that are configured or in use, and client quotas. A client sees only its quotas.
-#[utoipa::path(get, path = "/v1/limits", responses((status = 200, body = [api::Limit])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::Limit>> {
     let now = context.now();
     let (scope, state) = (scope(), context.state.read());
@@ -30,10 +28,6 @@ pub async fn list(State(context): Shared) -> Json<Vec<api::Limit>> {
     Json(list)
 }
 
-/// Returns the limits of an extension (`extension:1001` or `1001`), client (`client:acme`) or trunk
-/// (`trunk:carrier`), with the calls they recently rejected or disconnected.
-#[utoipa::path(get, path = "/v1/limits/{of}", params(("of" = String, Path)),
-    responses((status = 200, body = api::LimitReport), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path(of): Path<String>,

@@ -25,10 +25,6 @@ use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Creates an access token. The secret is returned only once, in this response.
-#[utoipa::path(post, path = "/v1/tokens", request_body = api::TokenWish,
-    responses((status = 200, body = api::NewToken), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn create(
     State(context): Shared,
     Body(mut wish): Body<api::TokenWish>,
@@ -125,8 +121,6 @@ pub(crate) fn spec(
     Ok(spec)
 }
 
-/// Lists active access tokens, without their secrets.
-#[utoipa::path(get, path = "/v1/tokens", responses((status = 200, body = [api::Token])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::Token>> {
     let state = context.state.read();
     Json(
@@ -162,9 +156,6 @@ fn shown(row: &TokenRow) -> api::Token {
     }
 }
 
-/// Revokes an access token by id or name.
-#[utoipa::path(delete, path = "/v1/tokens/{id}", params(("id" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn revoke(
     State(context): Shared,
     Path(id): Path<String>,
@@ -186,9 +177,6 @@ pub async fn revoke(
     Ok(Json(serde_json::json!({ "id": token.to_string() })))
 }
 
-/// Rotates the admin token. Every node revokes the old token and writes the new one to its token file.
-#[utoipa::path(post, path = "/v1/tokens/renew-admin",
-    responses((status = 200, body = api::AdminToken), (status = 503, body = api::ErrorBody)))]
 pub async fn renew_admin(State(context): Shared) -> Result<Json<api::AdminToken>, Refused> {
     let bearer = Bearer::present()?;
     match commit(&context, &Command::AdminRenew, limits::COMMIT_DEADLINE).await? {

@@ -18,9 +18,6 @@ use super::versions::{attachments, in_force, only_tenant, unsent};
 use crate::api::cluster::host_checks::{Named, addresses_fit};
 use crate::api::ivr::tts::site_voice;
 
-/// Validates and summarises a site file without applying it.
-#[utoipa::path(post, path = "/v1/site/check", request_body = api::SiteUpload,
-    responses((status = 200, body = api::SiteReport)))]
 pub async fn check(
     State(context): State<Arc<NodeContext>>,
     Body(mut upload): Body<api::SiteUpload>,

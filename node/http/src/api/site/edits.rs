@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use serde::Deserialize;
 use strowger_api as api;
 use strowger_api::EditOp;
+use strowger_api::ops::EditOptions;
 use strowger_core::security::access::Role;
 use strowger_core::site::Site;
 use strowger_core::state::SiteRow;
@@ -36,21 +36,6 @@ const FILE: &str = "site.toml";
 /// Serialises this node's edits: each holds the site's files in memory, and only one per version can succeed.
 static EDITING: Mutex<()> = Mutex::const_new(());
 
-/// Options of a single edit.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-pub struct Options {
-    /// Fail with 409 unless this version is active.
-    base: Option<u64>,
-    /// Validate and show the diff only.
-    dry_run: Option<bool>,
-}
-
-/// Lists the objects and keys of a site file section that the token may edit.
-#[utoipa::path(get, path = "/v1/site/objects/{section}",
-    params(("section" = String, Path, description = "Section, such as `queue`")),
-    responses((status = 200, body = api::SiteObjects), (status = 422, body = api::ErrorBody)))]
 pub async fn list_objects(
     State(context): Shared,
     Path(section): Path<String>,
@@ -58,10 +43,6 @@ pub async fn list_objects(
     list(&context, section, None).await
 }
 
-/// Returns one configuration object, with its section's editable keys.
-#[utoipa::path(get, path = "/v1/site/objects/{section}/{name}",
-    params(("section" = String, Path, description = "Section, such as `queue`"), ("name" = String, Path, description = "Object name")),
-    responses((status = 200, body = api::SiteObjects), (status = 404, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
 pub async fn show_object(
     State(context): Shared,
     Path((section, name)): Path<(String, String)>,
@@ -69,83 +50,68 @@ pub async fn show_object(
     list(&context, section, Some(name)).await
 }
 
-/// Creates a configuration object.
-#[utoipa::path(post, path = "/v1/site/objects/{section}", request_body = api::SiteObject,
-    params(("section" = String, Path, description = "Section, such as `queue`"), Options),
-    responses((status = 200, body = api::SiteChange), (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
 pub async fn create_object(
     context: Shared,
     Path(section): Path<String>,
-    Query(options): Query<Options>,
+    Query(options): Query<EditOptions>,
     Body(object): Body<api::SiteObject>,
 ) -> Answer<api::SiteChange> {
     edit_site(
         context,
-        options.request(EditOp::Create, (section, object.name), object.values),
+        edit_request(
+            options,
+            EditOp::Create,
+            (section, object.name),
+            object.values,
+        ),
     )
     .await
 }
 
-/// Sets keys of a configuration object; `null` restores a default.
-#[utoipa::path(patch, path = "/v1/site/objects/{section}/{name}", request_body = Object,
-    params(("section" = String, Path, description = "Section, such as `queue`"), ("name" = String, Path, description = "Object name"), Options),
-    responses((status = 200, body = api::SiteChange), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
 pub async fn update_object(
     context: Shared,
     Path((section, name)): Path<(String, String)>,
-    Query(options): Query<Options>,
+    Query(options): Query<EditOptions>,
     Body(values): Body<Values>,
 ) -> Answer<api::SiteChange> {
     edit_site(
         context,
-        options.request(EditOp::Update, (section, name), values),
+        edit_request(options, EditOp::Update, (section, name), values),
     )
     .await
 }
 
-/// Removes a configuration object.
-#[utoipa::path(delete, path = "/v1/site/objects/{section}/{name}",
-    params(("section" = String, Path, description = "Section, such as `queue`"), ("name" = String, Path, description = "Object name"), Options),
-    responses((status = 200, body = api::SiteChange), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
 pub async fn delete_object(
     context: Shared,
     Path((section, name)): Path<(String, String)>,
-    Query(options): Query<Options>,
+    Query(options): Query<EditOptions>,
 ) -> Answer<api::SiteChange> {
     edit_site(
         context,
-        options.request(EditOp::Delete, (section, name), Values::new()),
+        edit_request(options, EditOp::Delete, (section, name), Values::new()),
     )
     .await
 }
 
-impl Options {
-    fn request(
-        self,
-        op: EditOp,
-        (section, name): (String, String),
-        values: Values,
-    ) -> Body<api::SiteEdits> {
-        Body(api::SiteEdits {
-            edits: vec![api::SiteEdit {
-                op,
-                section,
-                name,
-                values,
-            }],
-            base: self.base,
-            dry_run: self.dry_run.unwrap_or(false),
-            ..api::SiteEdits::default()
-        })
-    }
+fn edit_request(
+    query: EditOptions,
+    op: EditOp,
+    (section, name): (String, String),
+    values: Values,
+) -> Body<api::SiteEdits> {
+    Body(api::SiteEdits {
+        edits: vec![api::SiteEdit {
+            op,
+            section,
+            name,
+            values,
+        }],
+        base: query.base,
+        dry_run: query.dry_run.unwrap_or(false),
+        ..api::SiteEdits::default()
+    })
 }
 
-/// Applies edits, with any uploaded audio, as one new version of the site configuration.
-#[utoipa::path(post, path = "/v1/site/edits", request_body = api::SiteEdits,
-    responses((status = 200, body = api::SiteChange), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 422, body = api::ErrorBody)))]
 pub async fn edit_site(
     State(context): Shared,
     Body(request): Body<api::SiteEdits>,

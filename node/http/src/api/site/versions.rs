@@ -7,8 +7,8 @@ use std::sync::atomic::Ordering;
 use axum::Json;
 use axum::extract::{Query, State};
 use base64::Engine as _;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::{Rollback, SiteQuery};
 use strowger_core::acd::agent::AgentState;
 use strowger_core::call::CallRow;
 use strowger_core::ids::{Extension, TenantId};
@@ -41,10 +41,6 @@ type Answer<T> = Result<Json<T>, Refused>;
 /// How the warning about the messages in removed voicemail boxes begins.
 pub(crate) const VOICEMAIL_WARNING: &str = "removed voicemail boxes contain";
 
-/// Validates a site file, returns the diff and, unless this is a dry run, applies it.
-#[utoipa::path(post, path = "/v1/site", request_body = api::SiteUpload,
-    responses((status = 200, body = api::SiteChange), (status = 422, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn upload(
     State(context): Shared,
     Body(mut upload): Body<api::SiteUpload>,
@@ -457,18 +453,10 @@ fn inactive_level(key: &str, level: u32) -> Fault {
     Fault::new(code::REFUSED, what, "upgrade all nodes first")
 }
 
-/// Site configuration query parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Part {
-    /// Path of a referenced file, as written in the site file. Defaults to the site file itself.
-    file: Option<String>,
-}
-
-/// Returns the active site configuration, with the site file or a file that it references.
-#[utoipa::path(get, path = "/v1/site", params(Part),
-    responses((status = 200, body = api::SiteVersion), (status = 404, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
-pub async fn current(State(context): Shared, Query(part): Query<Part>) -> Answer<api::SiteVersion> {
+pub async fn current(
+    State(context): Shared,
+    Query(part): Query<SiteQuery>,
+) -> Answer<api::SiteVersion> {
     let row = context.state.read().sites.values().next().cloned();
     let row =
         row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
@@ -479,8 +467,6 @@ pub async fn current(State(context): Shared, Query(part): Query<Part>) -> Answer
     Ok(Json(shown))
 }
 
-/// Lists site configuration versions, newest first.
-#[utoipa::path(get, path = "/v1/site/history", responses((status = 200, body = [api::SiteVersion])))]
 pub async fn history(State(context): Shared) -> Answer<Vec<api::SiteVersion>> {
     let current = context.state.read().sites.values().next().cloned();
     let Some(current) = current else {
@@ -514,19 +500,6 @@ fn version(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
     }
 }
 
-/// Rollback target.
-#[derive(Debug, Deserialize, utoipa::ToSchema)]
-pub struct Rollback {
-    /// Version to restore. Defaults to the previous version.
-    version: Option<u64>,
-    /// Fail with 409 unless this version is active.
-    base: Option<u64>,
-}
-
-/// Rolls back the site configuration by applying an earlier version as a new one.
-#[utoipa::path(post, path = "/v1/site/rollback", request_body = Rollback,
-    responses((status = 200, body = api::SiteChange), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody)))]
 pub async fn rollback(
     State(context): Shared,
     Body(wish): Body<Rollback>,

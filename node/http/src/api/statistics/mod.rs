@@ -4,3 +4,15 @@ pub mod queue_log;
 pub mod report_page;
 pub mod reports;
 pub mod statements;
+
+routes! {
+    queue_log => queue_log::export_queue_log,
+    statistics_live => reports::figures,
+    statistics_intervals => reports::intervals,
+    statistics_export => reports::file,
+    report_list => reports::list,
+    report_html => report_page::file,
+    report_page => report_page::page,
+    statement_show => statements::show,
+    statement_export => statements::file,
+}

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::{Query, State};
-use serde::Deserialize;
-use strowger_api as api;
+use strowger_api::ops::LogPeriod;
 use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::crm::customers::{desk, reading};
@@ -14,18 +13,6 @@ use strowger_service::security::principal::Bearer;
 use strowger_service::statistics::queue_log::Export;
 use strowger_statistics::{relative_moment, zone_of};
 
-/// The period of the export.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct LogPeriod {
-    /// Start: `today` (the default), `yesterday`, a date or an RFC 3339 time.
-    from: Option<String>,
-    /// End, exclusive. Defaults to now.
-    to: Option<String>,
-}
-
-/// Exports the queue calls that ended in a period, in Asterisk's `queue_log` format. Sign-ins and pauses are included for the last 24 hours.
-#[utoipa::path(get, path = "/v1/queue-log", params(LogPeriod),
-    responses((status = 200, description = "The log", body = String, content_type = "text/plain"), (status = 400, body = api::ErrorBody)))]
 pub async fn export_queue_log(
     State(context): State<Arc<NodeContext>>,
     Query(period): Query<LogPeriod>,

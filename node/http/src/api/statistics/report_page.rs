@@ -7,8 +7,7 @@ use axum::extract::{Query, State};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
-use serde::Deserialize;
-use strowger_api as api;
+use strowger_api::ops::{self, ReportQuery};
 use strowger_core::ivr::speech::Language;
 use strowger_core::time::TimeMs;
 use strowger_document::{Cell, Document, Field, Form};
@@ -26,62 +25,44 @@ use crate::api::call::cdrs::zone;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// HTML report parameters. Empty values are ignored.
-#[derive(Debug, Default, Deserialize, utoipa::IntoParams)]
-#[serde(default)]
-pub struct Selection {
-    /// `today` (default), `yesterday`, `last-week`, `this-month`, `7d`, a date, a month, or a range `A..B`.
-    period: String,
-    /// First day, instead of `period`.
-    first: String,
-    /// Last day, inclusive. Defaults to today.
-    last: String,
-    /// Chart interval: `quarter`, `hour` or `day`. The default depends on the period.
-    by: String,
-    /// Only this queue.
-    queue: String,
-    /// Only this client.
-    client: String,
-    /// `en` or `zh`.
-    language: String,
+const PATH: &str = ops::report_page::OPERATION.path;
+
+fn selected_period(query: &ReportQuery) -> String {
+    let last = given(&query.last).unwrap_or("today");
+    match (given(&query.period), given(&query.first)) {
+        (Some(period), _) => period.to_owned(),
+        (None, Some(first)) => format!("{first}..{last}"),
+        (None, None) => last.to_owned(),
+    }
 }
 
-impl Selection {
-    fn period(&self) -> String {
-        let last = given(&self.last).unwrap_or("today");
-        match (given(&self.period), given(&self.first)) {
-            (Some(period), _) => period.to_owned(),
-            (None, Some(first)) => format!("{first}..{last}"),
-            (None, None) => last.to_owned(),
-        }
-    }
-
-    fn link(&self, path: &str, period: &str, by: &str, language: Language) -> String {
-        let (queue, client) = (self.queue.as_str(), self.client.as_str());
-        url(
-            path,
-            [
-                ("period", period),
-                ("by", by),
-                ("queue", queue),
-                ("client", client),
-                ("language", language.as_str()),
-            ],
-        )
-    }
+fn report_link(
+    query: &ReportQuery,
+    path: &str,
+    period: &str,
+    by: &str,
+    language: Language,
+) -> String {
+    let (queue, client) = (query.queue.as_str(), query.client.as_str());
+    url(
+        path,
+        [
+            ("period", period),
+            ("by", by),
+            ("queue", queue),
+            ("client", client),
+            ("language", language.as_str()),
+        ],
+    )
 }
 
 fn given(text: &str) -> Option<&str> {
     Some(text).filter(|text| !text.is_empty())
 }
 
-/// Exports a period's report as a self-contained HTML file with SVG charts.
-#[utoipa::path(get, path = "/v1/reports/html", params(Selection),
-    responses((status = 200, content_type = "text/html", description = "The report"),
-        (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody)))]
 pub async fn file(
     State(context): Shared,
-    Query(selection): Query<Selection>,
+    Query(selection): Query<ReportQuery>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
     let language = language(&context, &selection.language, &headers)?;
@@ -97,7 +78,7 @@ pub async fn file(
 /// Shows a period's report in the browser.
 pub async fn page(
     State(context): Shared,
-    Query(selection): Query<Selection>,
+    Query(selection): Query<ReportQuery>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
     let language = language(&context, &selection.language, &headers)?;
@@ -118,7 +99,13 @@ pub async fn page(
             }
         };
     document.navigation = navigation(language, |other| {
-        selection.link("/reports", &selection.period(), &selection.by, other)
+        report_link(
+            &selection,
+            PATH,
+            &selected_period(&selection),
+            &selection.by,
+            other,
+        )
     });
     document.form = Some(form(&context, &selection, language));
     respond(document, error).await
@@ -126,11 +113,11 @@ pub async fn page(
 
 async fn build(
     context: &Arc<NodeContext>,
-    selection: &Selection,
+    selection: &ReportQuery,
     language: Language,
     origin: Option<String>,
 ) -> Result<Document, Refused> {
-    let text = selection.period();
+    let text = selected_period(selection);
     let period = period::parse(&text, context.now(), &zone(context)).ok_or_else(|| {
         Refused::bad_request(
             format!("invalid period \"{text}\""),
@@ -186,8 +173,12 @@ fn visible(context: &NodeContext, of: Of) -> Vec<String> {
         .collect()
 }
 
-fn form(context: &NodeContext, selection: &Selection, language: Language) -> Form {
-    let (t, zone, period) = (translator(language), zone(context), selection.period());
+fn form(context: &NodeContext, selection: &ReportQuery, language: Language) -> Form {
+    let (t, zone, period) = (
+        translator(language),
+        zone(context),
+        selected_period(selection),
+    );
     let presets = [
         ("today", t("Today", "今天")),
         ("yesterday", t("Yesterday", "昨天")),
@@ -200,11 +191,17 @@ fn form(context: &NodeContext, selection: &Selection, language: Language) -> For
         .map(|(period, label)| {
             Cell::link(
                 label,
-                Some(selection.link("/reports", period, "", language)),
+                Some(report_link(selection, PATH, period, "", language)),
             )
         })
         .to_vec();
-    let download = selection.link("/v1/reports/html", &period, &selection.by, language);
+    let download = report_link(
+        selection,
+        ops::report_html::OPERATION.path,
+        &period,
+        &selection.by,
+        language,
+    );
     presets.push(Cell::link(
         t("Download this report", "下载本报表"),
         Some(download),
@@ -281,8 +278,11 @@ pub(crate) fn navigation(language: Language, translated: impl Fn(Language) -> St
         Language::En
     };
     vec![
-        Cell::link(t("Report", "报表"), page("/reports")),
-        Cell::link(t("Call history", "通话记录"), page("/reports/calls")),
+        Cell::link(t("Report", "报表"), page(PATH)),
+        Cell::link(
+            t("Call history", "通话记录"),
+            page(ops::call_history_page::OPERATION.path),
+        ),
         Cell::link(t("Reviews", "质检"), Some("/review".to_owned())),
         Cell::link(t("Wallboard", "监控大屏"), Some("/wall".to_owned())),
         Cell::link(t("Account", "账户"), Some("/account".to_owned())),

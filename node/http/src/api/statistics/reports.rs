@@ -8,8 +8,8 @@ use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use jiff::tz::TimeZone;
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::{ExportQuery, IntervalQuery, StatisticsQuery};
 use strowger_core::ids::{NodeId, ReportName};
 use strowger_core::operations::progress::{Duty, ProgressRow};
 use strowger_core::site::{ReportBy, ReportFormat, ReportOf, ReportSpec};
@@ -21,25 +21,12 @@ use strowger_reporting::reports::{self, Contents, Table};
 use strowger_service::NodeContext;
 use strowger_service::error::Refused;
 use strowger_service::security::principal::scope;
-use strowger_statistics::{By, Of, Wanted};
+use strowger_statistics::Wanted;
 
 type Shared = State<Arc<NodeContext>>;
 type List = Result<Json<Vec<api::Figures>>, Refused>;
 
-/// Live statistics parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Live {
-    /// Defaults to queues.
-    #[serde(default)]
-    of: Of,
-    /// Filter by queue or agent: id or name, or a prefix of either.
-    name: Option<String>,
-}
-
-/// Returns cumulative statistics since the cluster was created.
-#[utoipa::path(get, path = "/v1/figures", params(Live),
-    responses((status = 200, body = [api::Figures]), (status = 404, body = api::ErrorBody)))]
-pub async fn figures(State(context): Shared, Query(live): Query<Live>) -> List {
+pub async fn figures(State(context): Shared, Query(live): Query<StatisticsQuery>) -> List {
     let (now, name) = (context.now(), context.named(live.of, live.name.as_deref())?);
     let (scope, state) = (scope(), context.state.read());
     let mut list = strowger_statistics::live(&state, live.of, now);
@@ -54,25 +41,8 @@ pub async fn figures(State(context): Shared, Query(live): Query<Live>) -> List {
     Ok(Json(list))
 }
 
-/// Interval statistics parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Intervals {
-    /// Defaults to queues.
-    #[serde(default)]
-    of: Of,
-    /// Filter by queue or agent: id or name, or a prefix of either.
-    name: Option<String>,
-    /// Interval length. Defaults to 15 minutes.
-    #[serde(default)]
-    by: By,
-    /// Start at the interval containing this time: RFC 3339, a date in the tenant's time zone, or `today`.
-    from: Option<String>,
-    /// End time, exclusive.
-    to: Option<String>,
-}
-
 /// The intervals that a request means, and the time zone of the tenant.
-fn wanted(context: &NodeContext, asked: Intervals) -> Result<(Wanted, TimeZone), Refused> {
+fn wanted(context: &NodeContext, asked: IntervalQuery) -> Result<(Wanted, TimeZone), Refused> {
     let name = context.named(asked.of, asked.name.as_deref())?;
     let now = context.now();
     let state = context.state.read();
@@ -100,10 +70,7 @@ fn wanted(context: &NodeContext, asked: Intervals) -> Result<(Wanted, TimeZone),
     Ok((wanted, zone))
 }
 
-/// Returns statistics for non-empty intervals, sorted by name and time. `by=whole` returns one row per name.
-#[utoipa::path(get, path = "/v1/figures/intervals", params(Intervals),
-    responses((status = 200, body = [api::Figures]), (status = 400, body = api::ErrorBody)))]
-pub async fn intervals(State(context): Shared, Query(asked): Query<Intervals>) -> List {
+pub async fn intervals(State(context): Shared, Query(asked): Query<IntervalQuery>) -> List {
     let (wanted, _) = wanted(&context, asked)?;
     let (of, now, scope) = (wanted.of, context.now(), scope());
     let (sources, is_hidden) = {
@@ -132,20 +99,10 @@ pub async fn intervals(State(context): Shared, Query(asked): Query<Intervals>) -
     Ok(Json(list))
 }
 
-/// Export parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Form {
-    /// `xlsx` (Excel, default) or `csv`.
-    format: Option<String>,
-}
-
-/// Exports interval statistics as a file.
-#[utoipa::path(get, path = "/v1/figures/file", params(Intervals, Form),
-    responses((status = 200, description = "The exported file"), (status = 400, body = api::ErrorBody)))]
 pub async fn file(
     State(context): Shared,
-    Query(asked): Query<Intervals>,
-    Query(form): Query<Form>,
+    Query(asked): Query<IntervalQuery>,
+    Query(form): Query<ExportQuery>,
 ) -> Result<Response, Refused> {
     let word = form
         .format
@@ -184,8 +141,6 @@ pub(crate) async fn sent(
     Ok(([(header::CONTENT_TYPE, kind)], bytes).into_response())
 }
 
-/// Lists scheduled reports, each with the end of its last period and the node that generated it.
-#[utoipa::path(get, path = "/v1/reports", responses((status = 200, body = [api::Report])))]
 pub async fn list(State(context): Shared) -> Json<Vec<api::Report>> {
     let state = context.state.read();
     let sites = state.sites.iter();

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use axum::{Extension, Json};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::{StatementFileQuery, StatementQuery};
 use strowger_core::ids::ClientName;
 use strowger_core::ivr::speech::Language;
 use strowger_core::security::access::Role;
@@ -21,23 +21,14 @@ use strowger_statistics::Of;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Response language.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct Said {
-    /// `en` or `zh`. Files default to the language of the configured country, other responses to English.
-    language: Option<String>,
-}
-
-impl Said {
-    fn language(&self, usual: Language) -> Result<Language, Refused> {
-        let Some(word) = &self.language else {
-            return Ok(usual);
-        };
-        Language::parse(word).ok_or_else(|| {
-            let what = format!("unsupported statement language \"{word}\"");
-            Refused::bad_request(what, "use en or zh")
-        })
-    }
+fn statement_language(query: &StatementQuery, usual: Language) -> Result<Language, Refused> {
+    let Some(word) = &query.language else {
+        return Ok(usual);
+    };
+    Language::parse(word).ok_or_else(|| {
+        let what = format!("unsupported statement language \"{word}\"");
+        Refused::bad_request(what, "use en or zh")
+    })
 }
 
 /// The refusal of a text that names no month.
@@ -72,47 +63,28 @@ async fn made(context: &Arc<NodeContext>, client: &str, month: &str) -> Result<M
     made.map_err(|error| strowger_service::commit::defect(&error).into())
 }
 
-/// Returns a client's billing statement for a month such as `2026-11`, or the current month (`now`).
-#[utoipa::path(get, path = "/v1/clients/{client}/statements/{month}",
-    params(("client" = String, Path), ("month" = String, Path), Said),
-    responses((status = 200, body = api::Statement), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path((client, month)): Path<(String, String)>,
-    Query(said): Query<Said>,
+    Query(said): Query<StatementQuery>,
 ) -> Result<(Extension<Impersonal>, Json<api::Statement>), Refused> {
     let reader = Reader {
-        language: said.language(Language::En)?,
+        language: statement_language(&said, Language::En)?,
         sees_costs: sees_costs(),
     };
     let made = made(&context, &client, &month).await?;
     Ok((Extension(Impersonal), Json(made.shown(reader))))
 }
 
-/// Export parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct File {
-    /// `html` (printable, default) or `xlsx` (Excel).
-    format: Option<String>,
-    /// Includes internal costs. Such a file is not meant for the client.
-    costs: Option<bool>,
-}
-
-/// Exports a billing statement as a file.
-#[utoipa::path(get, path = "/v1/clients/{client}/statements/{month}/file",
-    params(("client" = String, Path), ("month" = String, Path), Said, File),
-    responses((status = 200, description = "The exported file"), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn file(
     State(context): Shared,
     Path((client, month)): Path<(String, String)>,
-    Query(said): Query<Said>,
-    Query(file): Query<File>,
+    Query(said): Query<StatementQuery>,
+    Query(file): Query<StatementFileQuery>,
 ) -> Result<Response, Refused> {
     let usual = statements::language_of(&context.state.read());
     let reader = Reader {
-        language: said.language(usual)?,
+        language: statement_language(&said, usual)?,
         sees_costs: file.costs.unwrap_or(false) && sees_costs(),
     };
     let word = file.format.as_deref().unwrap_or(Form::Page.as_str());

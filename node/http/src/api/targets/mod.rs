@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::TargetHistoryQuery;
 use strowger_core::limits::DAY_MS;
 use strowger_core::state::command::Command;
 use strowger_core::targets::canary::CanaryRow;
@@ -23,21 +23,21 @@ use strowger_statistics::targets::Meter;
 
 use crate::limits;
 
+routes! {
+    target_list => list,
+    target_show => show,
+    target_history => days,
+    canary_list => canaries,
+    canary_show => canary,
+    canary_rollback => roll_back,
+    canary_restart => restart,
+}
+
 type Shared = State<Arc<NodeContext>>;
 
 /// The longest history of one request.
 const DAYS_MAX: u64 = 366;
 
-/// The period of a target's history.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-#[into_params(parameter_in = Query)]
-pub struct Days {
-    /// As for reports, such as `last-week` or `2026-11`; `14d` by default.
-    period: Option<String>,
-}
-
-/// List targets with their status.
-#[utoipa::path(get, path = "/v1/targets", responses((status = 200, body = [api::KpiTarget])))]
 pub async fn list(State(context): Shared) -> Result<Json<Vec<api::KpiTarget>>, Refused> {
     let Some(meter) = meter(&context) else {
         return Ok(Json(Vec::new()));
@@ -45,9 +45,6 @@ pub async fn list(State(context): Shared) -> Result<Json<Vec<api::KpiTarget>>, R
     statuses(&context, meter, None).await.map(Json)
 }
 
-/// Show one target.
-#[utoipa::path(get, path = "/v1/targets/{name}", params(("name" = String, Path)),
-    responses((status = 200, body = api::KpiTarget), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path(name): Path<String>,
@@ -59,14 +56,10 @@ pub async fn show(
         .ok_or_else(|| Refused::not_found(format!("target {name}")))
 }
 
-/// List a target's daily results, oldest first.
-#[utoipa::path(get, path = "/v1/targets/{name}/days", params(("name" = String, Path), Days),
-    responses((status = 200, body = [api::TargetDay]), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn days(
     State(context): Shared,
     Path(name): Path<String>,
-    Query(asked): Query<Days>,
+    Query(asked): Query<TargetHistoryQuery>,
 ) -> Result<Json<Vec<api::TargetDay>>, Refused> {
     let ((mut meter, spec), now) = (find_target(&context, &name)?, context.now());
     let text = asked.period.as_deref().unwrap_or("14d");
@@ -85,17 +78,12 @@ pub async fn days(
     .await
 }
 
-/// List IVR canaries. Empty for a token that is limited to queues.
-#[utoipa::path(get, path = "/v1/canaries", responses((status = 200, body = [api::Canary])))]
 pub async fn canaries(State(context): Shared) -> Json<Vec<api::Canary>> {
     let (scope, state) = (scope(), context.state.read());
     let rows = state.canaries.values().filter(|_| scope.is_everything());
     Json(rows.filter_map(|row| view::canary(&state, row)).collect())
 }
 
-/// Show one canary.
-#[utoipa::path(get, path = "/v1/canaries/{name}", params(("name" = String, Path)),
-    responses((status = 200, body = api::Canary), (status = 404, body = api::ErrorBody)))]
 pub async fn canary(
     State(context): Shared,
     Path(name): Path<String>,
@@ -103,9 +91,6 @@ pub async fn canary(
     Ok(Json(find_canary(&context, &name)?.1))
 }
 
-/// Route all new calls to a canary's baseline.
-#[utoipa::path(post, path = "/v1/canaries/{name}/rollback", params(("name" = String, Path)),
-    responses((status = 200, body = api::Canary), (status = 404, body = api::ErrorBody)))]
 pub async fn roll_back(
     State(context): Shared,
     Path(name): Path<String>,
@@ -116,9 +101,6 @@ pub async fn roll_back(
     .await
 }
 
-/// Start a canary again with empty samples.
-#[utoipa::path(post, path = "/v1/canaries/{name}/restart", params(("name" = String, Path)),
-    responses((status = 200, body = api::Canary), (status = 404, body = api::ErrorBody)))]
 pub async fn restart(
     State(context): Shared,
     Path(name): Path<String>,

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::TrainingQuery;
 use strowger_core::ids::AgentId;
 use strowger_core::limits::DAY_MS;
 use strowger_core::state::command::{Command, Reply};
@@ -23,14 +23,16 @@ use strowger_statistics::Of;
 use super::call::cdrs::{moment, site, zone};
 use crate::limits;
 
+routes! {
+    training_call => start,
+    training_list => list,
+    training_report => report,
+}
+
 type Shared = State<Arc<NodeContext>>;
 
 const DEFAULT_PERIOD_MS: u64 = 30 * DAY_MS;
 
-/// Rings a trainee with a scripted caller, and returns the id of the call.
-#[utoipa::path(post, path = "/v1/training/calls", request_body = api::NewTrainingCall,
-    responses((status = 200), (status = 400, body = api::ErrorBody), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn start(
     State(context): Shared,
     Body(new): Body<api::NewTrainingCall>,
@@ -59,20 +61,6 @@ pub async fn start(
     }
 }
 
-/// Training filters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct TrainingQuery {
-    /// Filter by agent.
-    agent: Option<String>,
-    /// Started at or after this time; by default, 30 days before the end.
-    from: Option<String>,
-    /// Started before this time.
-    to: Option<String>,
-}
-
-/// Lists finished training calls, newest first.
-#[utoipa::path(get, path = "/v1/training/calls", params(TrainingQuery),
-    responses((status = 200, body = [api::TrainingCall]), (status = 400, body = api::ErrorBody)))]
 pub async fn list(
     State(context): Shared,
     Query(query): Query<TrainingQuery>,
@@ -99,9 +87,6 @@ pub async fn list(
     .map(Json)
 }
 
-/// Returns training time and mean score by agent.
-#[utoipa::path(get, path = "/v1/training/report", params(TrainingQuery),
-    responses((status = 200, body = [api::TrainingTotals]), (status = 400, body = api::ErrorBody)))]
 pub async fn report(
     context: Shared,
     query: Query<TrainingQuery>,

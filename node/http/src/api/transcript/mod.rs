@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use serde::Deserialize;
 use strowger_api as api;
+use strowger_api::ops::TranscriptQuery;
 use strowger_core::number::DIGITS_MIN;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::recording::RecordingRow;
@@ -30,6 +30,12 @@ use super::recording::find;
 use super::reverse_scan::Backward;
 use crate::limits;
 
+routes! {
+    transcript_search => search,
+    transcript_show => show,
+    transcript_request => request,
+}
+
 type Shared = State<Arc<NodeContext>>;
 
 /// A search is a scan. After this time, it returns what it has, with a cursor.
@@ -38,10 +44,6 @@ const QUERY_BYTES: usize = 256;
 /// Searches take turns, so that they use at most one core.
 static SCANNING: Semaphore = Semaphore::const_new(1);
 
-/// Returns the transcript of a recording or call.
-#[utoipa::path(get, path = "/v1/recordings/{id}/transcript", params(("id" = String, Path)),
-    responses((status = 200, body = api::Transcript), (status = 404, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path(id): Path<String>,
@@ -53,10 +55,6 @@ pub async fn show(
     Ok(Json(transcript))
 }
 
-/// Queues a recording for transcription. The result replaces an existing transcript.
-#[utoipa::path(post, path = "/v1/recordings/{id}/transcript", params(("id" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn request(
     State(context): Shared,
     Path(id): Path<String>,
@@ -77,38 +75,9 @@ pub async fn request(
     Ok(Json(serde_json::json!({ "id": id.to_string() })))
 }
 
-/// Search parameters.
-#[derive(Debug, Deserialize, utoipa::IntoParams)]
-pub struct SearchQuery {
-    /// Words and quoted phrases that must all occur. A trailing `*` matches any word ending.
-    q: Option<String>,
-    /// Search only what the `customer` or the `agent` said.
-    speaker: Option<String>,
-    /// Filter by the name of a keyword rule.
-    keyword: Option<String>,
-    /// Filter by state: `pending`, `done` or `failed`.
-    state: Option<String>,
-    /// Filter by queue.
-    queue: Option<String>,
-    /// Filter by agent.
-    agent: Option<String>,
-    /// Started at or after this time.
-    from: Option<String>,
-    /// Started before this time.
-    to: Option<String>,
-    /// Maximum results. Default 100, maximum 1,000.
-    last: Option<usize>,
-    /// The `cursor` of the previous page.
-    before: Option<String>,
-}
-
-/// Searches the transcripts of production calls, newest first.
-#[utoipa::path(get, path = "/v1/transcripts", params(SearchQuery),
-    responses((status = 200, body = api::TranscriptPage), (status = 400, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn search(
     State(context): Shared,
-    Query(query): Query<SearchQuery>,
+    Query(query): Query<TranscriptQuery>,
 ) -> Result<Json<api::TranscriptPage>, Refused> {
     let end = strowger_core::ids::mint(context.cluster.figures().applied + 1, 0);
     let before = cursor(query.before.as_deref())?.unwrap_or(end).min(end);
@@ -187,7 +156,7 @@ fn shown<'u>(
 
 /// A validated search.
 struct Search {
-    query: SearchQuery,
+    query: TranscriptQuery,
     terms: Vec<Phrase>,
     speaker: Option<Speaker>,
     from: Option<TimeMs>,
@@ -196,7 +165,7 @@ struct Search {
 }
 
 impl Search {
-    fn new(context: &NodeContext, mut query: SearchQuery) -> Result<Self, Refused> {
+    fn new(context: &NodeContext, mut query: TranscriptQuery) -> Result<Self, Refused> {
         query.queue = context.named(Of::Queue, query.queue.as_deref())?;
         query.agent = context.named(Of::Agent, query.agent.as_deref())?;
         let text = query.q.as_deref().unwrap_or_default();

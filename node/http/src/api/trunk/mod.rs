@@ -10,11 +10,14 @@ use strowger_service::{NodeContext, view};
 
 use super::named::one;
 
+routes! {
+    trunk_list => trunks,
+    trunk_show => trunk,
+}
+
 type Shared = State<Arc<NodeContext>>;
 type One<T> = Result<Json<T>, Refused>;
 
-/// Lists trunks.
-#[utoipa::path(get, path = "/v1/trunks", responses((status = 200, body = [api::Trunk])))]
 pub async fn trunks(State(context): Shared) -> Json<Vec<api::Trunk>> {
     Json(all_trunks(&context))
 }
@@ -39,9 +42,6 @@ fn all_trunks(context: &NodeContext) -> Vec<api::Trunk> {
     list
 }
 
-/// Returns a trunk.
-#[utoipa::path(get, path = "/v1/trunks/{name}", params(("name" = String, Path)),
-    responses((status = 200, body = api::Trunk), (status = 404, body = api::ErrorBody)))]
 pub async fn trunk(State(context): Shared, Path(name): Path<String>) -> One<api::Trunk> {
     let list = all_trunks(&context);
     one(list, "trunk", &name, |trunk| &trunk.name)

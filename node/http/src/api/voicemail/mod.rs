@@ -11,6 +11,7 @@ use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use strowger_api as api;
+use strowger_api::ops::PlayAt;
 use strowger_core::ids::{MailboxName, RecordingId};
 use strowger_core::security::access::Role;
 use strowger_core::site::MailboxOwner;
@@ -24,8 +25,17 @@ use strowger_service::security::access_scope::{ANONYMOUS, AccessScope, Thing};
 use strowger_service::security::principal::Bearer;
 use strowger_service::{NodeContext, tenant};
 
-use super::recording::{self, PlayAt};
+use super::recording;
 use crate::limits;
+
+routes! {
+    mailbox_list => list,
+    mailbox_show => show,
+    mailbox_export => sound,
+    mailbox_play => play,
+    mailbox_forward => forward,
+    mailbox_delete => remove,
+}
 
 type Shared = State<Arc<NodeContext>>;
 
@@ -44,9 +54,6 @@ fn may_hear(centre: &Centre, bearer: &Bearer, owner: &MailboxOwner) -> bool {
     }
 }
 
-/// Lists the voicemail boxes that the token can access.
-#[utoipa::path(get, path = "/v1/mailboxes",
-    responses((status = 200, body = [api::Mailbox])))]
 pub async fn list(State(context): Shared) -> Result<Json<Vec<api::Mailbox>>, Refused> {
     let bearer = Bearer::present()?;
     let (_, lost) = context.gauges.lost_sounds();
@@ -79,9 +86,6 @@ pub async fn list(State(context): Shared) -> Result<Json<Vec<api::Mailbox>>, Ref
     Ok(Json(shown.collect()))
 }
 
-/// Lists the messages in a voicemail box, oldest first.
-#[utoipa::path(get, path = "/v1/mailboxes/{name}", params(("name" = String, Path)),
-    responses((status = 200, body = [api::Message]), (status = 404, body = api::ErrorBody)))]
 pub async fn show(
     State(context): Shared,
     Path(name): Path<String>,
@@ -161,10 +165,6 @@ async fn change(
     Ok(Json(serde_json::json!({ "id": row.id.to_string() })))
 }
 
-/// Downloads a voicemail as WAV and marks it as heard.
-#[utoipa::path(get, path = "/v1/messages/{id}/sound", params(("id" = String, Path)),
-    responses((status = 200, content_type = "audio/wav"), (status = 404, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn sound(
     State(context): Shared,
     Path(id): Path<String>,
@@ -178,11 +178,6 @@ pub async fn sound(
     Ok(sound)
 }
 
-/// Calls a phone and plays a voicemail. DTMF 4 rewinds and 6 skips ahead by ten seconds.
-#[utoipa::path(post, path = "/v1/messages/{id}/play", params(("id" = String, Path)),
-    request_body = PlayAt,
-    responses((status = 200), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn play(
     State(context): Shared,
     Path(id): Path<String>,
@@ -199,11 +194,6 @@ pub async fn play(
     recording::play_at(&context, row.tenant, row.id, wish.at).await
 }
 
-/// Forwards a voicemail to another voicemail box.
-#[utoipa::path(post, path = "/v1/messages/{id}/forward", params(("id" = String, Path)),
-    request_body = api::ForwardMessage,
-    responses((status = 200), (status = 404, body = api::ErrorBody),
-        (status = 409, body = api::ErrorBody), (status = 503, body = api::ErrorBody)))]
 pub async fn forward(
     State(context): Shared,
     Path(id): Path<String>,
@@ -214,10 +204,6 @@ pub async fn forward(
     change(&context, row, MessageChange::PassOn(to)).await
 }
 
-/// Deletes a voicemail or a recorded personal greeting.
-#[utoipa::path(delete, path = "/v1/messages/{id}", params(("id" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody),
-        (status = 503, body = api::ErrorBody)))]
 pub async fn remove(
     State(context): Shared,
     Path(id): Path<String>,

@@ -21,8 +21,6 @@ use crate::api::call::cdrs;
 use crate::api::desktop::session::own_agent;
 use crate::limits;
 
-/// Shows the user or token that made the request.
-#[utoipa::path(get, path = "/v1/session", responses((status = 200, body = api::LoginSession)))]
 pub async fn show(State(context): Shared) -> Result<Json<api::LoginSession>, Refused> {
     let bearer = Bearer::present()?;
     let sessions = context.state.read().sessions_of(&bearer.name).len() as u64;
@@ -40,9 +38,6 @@ pub async fn show(State(context): Shared) -> Result<Json<api::LoginSession>, Ref
     }))
 }
 
-/// Returns the session cookie as a bearer token, with which a page fails over to other nodes' addresses.
-#[utoipa::path(post, path = "/v1/session/token",
-    responses((status = 200, body = api::SessionToken), (status = 400, body = api::ErrorBody)))]
 pub async fn token(request: Request) -> Result<Json<api::SessionToken>, Refused> {
     let token = cookie::session(&request)?
         .ok_or_else(|| Refused::bad_request("missing session cookie", "log in at /login"))?;
@@ -51,9 +46,6 @@ pub async fn token(request: Request) -> Result<Json<api::SessionToken>, Refused>
     }))
 }
 
-/// Changes the user's password, and ends the user's other sessions.
-#[utoipa::path(put, path = "/v1/session/password", request_body = api::PasswordChange,
-    responses((status = 200), (status = 400, body = api::ErrorBody)))]
 pub async fn set_password(
     State(context): Shared,
     ConnectInfo(peer): ConnectInfo<Peer>,
@@ -66,16 +58,10 @@ pub async fn set_password(
     Ok(Json(json!({})))
 }
 
-/// Generates a TOTP key, which `PUT` then enables.
-#[utoipa::path(post, path = "/v1/session/totp",
-    responses((status = 200, body = api::TotpKey), (status = 400, body = api::ErrorBody)))]
 pub async fn new_totp_key(State(context): Shared) -> Result<Json<api::TotpKey>, Refused> {
     credentials::new_totp_key(login::current_user(&context)?.name()).map(Json)
 }
 
-/// Enables or disables TOTP, and ends the user's other sessions.
-#[utoipa::path(put, path = "/v1/session/totp", request_body = api::TotpChange,
-    responses((status = 200), (status = 400, body = api::ErrorBody)))]
 pub async fn set_totp(
     State(context): Shared,
     ConnectInfo(peer): ConnectInfo<Peer>,
@@ -94,9 +80,6 @@ pub async fn set_totp(
     Ok(Json(json!({})))
 }
 
-/// Sets the agent's own hot desking PIN.
-#[utoipa::path(put, path = "/v1/session/pin", request_body = api::AgentPin,
-    responses((status = 200, body = api::AgentPin), (status = 400, body = api::ErrorBody)))]
 pub async fn set_pin(
     State(context): Shared,
     Body(request): Body<api::AgentPin>,
@@ -106,8 +89,6 @@ pub async fn set_pin(
     users::store_pin(&context, &user, request).await
 }
 
-/// Signs the agent out, ends the session and clears its cookie. An access token stays valid.
-#[utoipa::path(post, path = "/v1/logout", responses((status = 200), (status = 503, body = api::ErrorBody)))]
 pub async fn logout(State(context): Shared, headers: HeaderMap) -> Result<Response, Refused> {
     let bearer = Bearer::present()?;
     context.count_change(&bearer)?;

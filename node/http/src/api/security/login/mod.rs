@@ -10,7 +10,7 @@ use std::sync::Arc;
 use axum::extract::{ConnectInfo, DefaultBodyLimit, Request, State};
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::{MethodRouter, delete, get, post, put};
+use axum::routing::{MethodRouter, get, post};
 use axum::{Json, Router, middleware};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -35,81 +35,41 @@ const WALLBOARD_COOKIE_MS: u64 = 365 * strowger_core::limits::DAY_MS;
 const POLICY: &str = "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
                       object-src 'none'; require-trusted-types-for 'script'";
 
-/// Routes without authentication.
-pub fn public_routes() -> Router<Arc<NodeContext>> {
+macro_rules! page_file {
+    ($name:literal) => {
+        include_str!(concat!("../../login/page/", $name))
+    };
+}
+
+/// Routes without authentication: `operations`, and the pages.
+pub fn public_routes(operations: Router<Arc<NodeContext>>) -> Router<Arc<NodeContext>> {
     let script = |text| asset("text/javascript; charset=utf-8", text);
     let page = |text| asset("text/html; charset=utf-8", text);
-    Router::new()
+    operations
         .route("/", get(home))
-        .route("/login", page(include_str!("../../login/page/login.html")))
-        .route(
-            "/invite",
-            page(include_str!("../../login/page/invite.html")),
-        )
-        .route(
-            "/account",
-            page(include_str!("../../login/page/account.html")),
-        )
+        .route("/login", page(page_file!("login.html")))
+        .route("/invite", page(page_file!("invite.html")))
+        .route("/account", page(page_file!("account.html")))
         .route(
             "/login/style.css",
-            asset(
-                "text/css; charset=utf-8",
-                include_str!("../../login/page/style.css"),
-            ),
+            asset("text/css; charset=utf-8", page_file!("style.css")),
         )
-        .route(
-            "/login/login.js",
-            script(include_str!("../../login/page/login.js")),
-        )
-        .route(
-            "/login/invite.js",
-            script(include_str!("../../login/page/invite.js")),
-        )
-        .route(
-            "/login/account.js",
-            script(include_str!("../../login/page/account.js")),
-        )
-        .route(
-            "/login/forms.js",
-            script(include_str!("../../login/page/forms.js")),
-        )
-        .route(
-            "/login/texts.js",
-            script(include_str!("../../login/page/texts.js")),
-        )
+        .route("/login/login.js", script(page_file!("login.js")))
+        .route("/login/invite.js", script(page_file!("invite.js")))
+        .route("/login/account.js", script(page_file!("account.js")))
+        .route("/login/forms.js", script(page_file!("forms.js")))
+        .route("/login/texts.js", script(page_file!("texts.js")))
         .route("/login/options", post(options))
         .route("/login/token", post(with_token))
         .route("/login/sso", post(sso::begin))
         .route("/login/callback", get(sso::callback))
-        .route("/v1/login", post(with_password))
-        .route("/v1/login/invitation", post(accept_invitation))
         .route_layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .route_layer(middleware::from_fn(error::timed))
         .route_layer(middleware::map_response(private))
 }
 
-/// Routes behind authentication.
-pub fn routes() -> Router<Arc<NodeContext>> {
-    Router::new()
-        .route("/v1/users", get(users::list).post(users::add))
-        .route("/v1/users/{name}", delete(users::remove))
-        .route("/v1/users/{name}/reset", post(users::reset))
-        .route("/v1/users/{name}/logout", post(users::logout))
-        .route("/v1/users/{name}/pin", put(users::set_pin))
-        .route("/v1/session", get(account::show))
-        .route("/v1/session/token", post(account::token))
-        .route("/v1/session/password", put(account::set_password))
-        .route(
-            "/v1/session/totp",
-            post(account::new_totp_key).put(account::set_totp),
-        )
-        .route("/v1/session/pin", put(account::set_pin))
-        .route("/v1/logout", post(account::logout))
-        .route_layer(middleware::map_response(private))
-}
-
 /// Keeps a response out of caches, and exempts it from masking: its names and digits are not a caller's.
-async fn private(mut response: Response) -> Response {
+pub(crate) async fn private(mut response: Response) -> Response {
     response
         .headers_mut()
         .insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -174,10 +134,6 @@ async fn options(
     Ok(Json(json!({"sso": sso, "user": name})))
 }
 
-/// Logs in with a password. Returns a bearer token, or sets a cookie if `X-Requested-With: strowger` is sent.
-#[utoipa::path(post, path = "/v1/login", request_body = api::LoginRequest, security(()),
-    responses((status = 200, body = api::SessionToken), (status = 401, body = api::ErrorBody),
-        (status = 429, body = api::ErrorBody)))]
 pub async fn with_password(
     State(context): Shared,
     ConnectInfo(peer): ConnectInfo<Peer>,
@@ -189,10 +145,6 @@ pub async fn with_password(
     Ok(deliver(&headers, token))
 }
 
-/// Accepts an invitation with a new password, and logs in.
-#[utoipa::path(post, path = "/v1/login/invitation", request_body = api::AcceptInvitation, security(()),
-    responses((status = 200, body = api::SessionToken), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn accept_invitation(
     State(context): Shared,
     ConnectInfo(peer): ConnectInfo<Peer>,

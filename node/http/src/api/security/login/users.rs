@@ -36,8 +36,6 @@ const AGENT_NUMBER_DIGITS_MAX: usize = 10;
 const OUT_OF_SCOPE: &str =
     "may manage only users within its scope, such as agents whose queues are all in it";
 
-/// Lists the users that the caller may manage.
-#[utoipa::path(get, path = "/v1/users", responses((status = 200, body = [api::User])))]
 pub async fn list(State(context): Shared) -> Result<Json<Vec<api::User>>, Refused> {
     let (bearer, now) = (Bearer::present()?, context.now());
     let state = context.state.read();
@@ -81,10 +79,6 @@ pub(super) fn view(user: &UserRow, sessions: u64, now: TimeMs) -> api::User {
     }
 }
 
-/// Adds a user, and returns the invitation link.
-#[utoipa::path(post, path = "/v1/users", request_body = api::NewUser,
-    responses((status = 200, body = api::UserInvitation), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody), (status = 409, body = api::ErrorBody)))]
 pub async fn add(
     State(context): Shared,
     headers: HeaderMap,
@@ -160,9 +154,6 @@ fn validate(request: api::NewUser, tenant: TenantId, secret: &str) -> Result<New
     })
 }
 
-/// Discards a user's password, single sign-on identity, TOTP key, PIN and sessions, and returns a new invitation link.
-#[utoipa::path(post, path = "/v1/users/{name}/reset", params(("name" = String, Path)),
-    responses((status = 200, body = api::UserInvitation), (status = 404, body = api::ErrorBody)))]
 pub async fn reset(
     State(context): Shared,
     Path(name): Path<String>,
@@ -178,9 +169,6 @@ pub async fn reset(
     )))
 }
 
-/// Ends all sessions of a user, and signs the agent out.
-#[utoipa::path(post, path = "/v1/users/{name}/logout", params(("name" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn logout(
     State(context): Shared,
     Path(name): Path<String>,
@@ -191,9 +179,6 @@ pub async fn logout(
     Ok(Json(json!({"name": user.name()})))
 }
 
-/// Removes a user and all sessions. The agent is signed out, and stays in the site configuration.
-#[utoipa::path(delete, path = "/v1/users/{name}", params(("name" = String, Path)),
-    responses((status = 200), (status = 404, body = api::ErrorBody)))]
 pub async fn remove(
     State(context): Shared,
     Path(name): Path<String>,
@@ -203,10 +188,6 @@ pub async fn remove(
     Ok(Json(json!({"name": user.name()})))
 }
 
-/// Sets an agent's hot desking PIN, and lifts its lockout.
-#[utoipa::path(put, path = "/v1/users/{name}/pin", params(("name" = String, Path)), request_body = api::AgentPin,
-    responses((status = 200, body = api::AgentPin), (status = 400, body = api::ErrorBody),
-        (status = 404, body = api::ErrorBody)))]
 pub async fn set_pin(
     State(context): Shared,
     Path(name): Path<String>,

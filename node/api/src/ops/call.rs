@@ -1,0 +1,107 @@
+//! Operations for live calls and CDRs.
+
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use crate::*;
+
+operations! {
+    /// Lists live calls, oldest first.
+    call_list(): GET "/v1/calls" query(CallQuery) -> [Call],
+        "call list" [Queues, Queues, Own], Standard, errors [404];
+    /// Returns a live call.
+    call_show(id): GET "/v1/calls/{id}" -> Call,
+        "call show" [Queues, Queues, Own], Standard, errors [404];
+    /// Explains the ACD routing decisions for a call or conversation, oldest first.
+    call_why(id): GET "/v1/calls/{id}/why" -> [Explanation],
+        "why" [Queues, Queues, No], Standard, errors [404];
+    /// Returns a one-sentence summary of a call or conversation.
+    call_summary(id): GET "/v1/calls/{id}/sentence" -> Sentence,
+        "why" [Queues, Queues, No], Standard, errors [404];
+    /// Returns a call's SIP trace and routing decisions. Available after the call ends, while nodes retain its
+    /// messages.
+    call_ladder(id): GET "/v1/calls/{id}/ladder" -> Ladder,
+        "call ladder" [No, No, No], Standard, errors [404];
+    /// Lists call detail records (CDRs), oldest first, or the most recent with `last`.
+    cdr_list(): GET "/v1/cdrs" query(CdrQuery) -> [Cdr],
+        "cdr list" [Queues, Queues, Own], Standard, errors [400];
+    /// Returns a page of CDRs with the cursor for the next page.
+    cdr_page(): GET "/v1/cdrs/page" query(CdrQuery) -> CdrPage,
+        "cdr list" [Queues, Queues, Own], Standard, errors [400];
+    /// Returns a CDR by call id or CDR id.
+    cdr_show(id): GET "/v1/cdrs/{id}" -> Cdr,
+        "cdr show" [Queues, Queues, Own], Standard, errors [404];
+    /// Shows the call history in the browser.
+    call_history_page(): GET "/reports/calls" -> ("text/html"),
+        "call history page" [Queues, Queues, No], Untimed + Unlisted;
+}
+
+/// CDR filters.
+#[derive(Debug, Default, Deserialize, IntoParams)]
+pub struct CdrQuery {
+    /// Only CDRs after this cursor, oldest first.
+    pub after: Option<String>,
+    /// Page size. Default 100.
+    pub limit: Option<usize>,
+    /// Number of most recent CDRs, newest first.
+    pub last: Option<usize>,
+    /// With `last`: only CDRs before this cursor.
+    pub before: Option<String>,
+    /// Calls started at or after this time: RFC 3339, or a date (`2026-11-22`) or time (`2026-11-22 09:00`) in the
+    /// tenant's time zone.
+    pub from: Option<String>,
+    /// Calls started before this time. Does not match calls longer than a day.
+    pub to: Option<String>,
+    /// Calls from, to or via this number.
+    pub number: Option<String>,
+    /// Filter by queue name or name prefix.
+    pub queue: Option<String>,
+    /// Calls answered by or offered to this agent: id or name, or a prefix of either.
+    pub agent: Option<String>,
+    /// Calls answered by or offered to this team's current members.
+    pub team: Option<String>,
+    /// Filter by customer id, number or name.
+    pub customer: Option<String>,
+    /// Only abandoned calls.
+    pub gave_up: Option<bool>,
+    /// Inbound and outbound calls on this trunk.
+    pub trunk: Option<String>,
+    /// Filter by client.
+    pub client: Option<String>,
+    /// Drill-down: calls counted in this statistic, such as `abandoned` or `answered_late`. The queue, agent,
+    /// `from` and `to` filters then apply to the counted event.
+    pub counted: Option<String>,
+    /// Calls with this outcome or one of its sub-outcomes. With `counted=outcomes`, the calls counted for it in
+    /// statistics.
+    pub outcome: Option<String>,
+    /// Calls on the statement of `client` for this month, such as `2026-11`, by end time.
+    pub month: Option<String>,
+    /// With `month`: only calls counted in this statement item, such as `contacts`.
+    pub statement: Option<String>,
+    /// Up to ten words that must each match part of a number, customer, agent, queue or outcome. A date, `today`
+    /// or `yesterday` selects that day.
+    pub search: Option<String>,
+    /// Calls placed for this campaign.
+    pub campaign: Option<String>,
+    /// Calls that started in this IVR entry point, such as `menu:main`.
+    pub ivr: Option<String>,
+    /// Calls that counted against this target; without `from` and `to`, in the check behind its state.
+    pub target: Option<String>,
+    /// Calls of this canary's candidate that counted against a target in the current run.
+    pub canary: Option<String>,
+    /// Calls of customers currently in this segment.
+    pub segment: Option<String>,
+    /// Calls whose cases or lead name this product id.
+    pub product: Option<String>,
+}
+
+/// Live call filters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct CallQuery {
+    /// Filter by queue name or name prefix.
+    pub queue: Option<String>,
+    /// Filter by agent id or name, or a prefix of either.
+    pub agent: Option<String>,
+    /// Filter by client.
+    pub client: Option<String>,
+}

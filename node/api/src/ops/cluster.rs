@@ -1,0 +1,46 @@
+//! Operations for nodes, actors and cluster time.
+
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+use crate::*;
+
+operations! {
+    /// Shows cluster time, and the time by which data expires.
+    clock_show(): GET "/v1/clock" -> ClusterClock,
+        "clock show" [Yes, Yes, No], Standard;
+    /// Confirms today's date. Data that has expired by that date is then deleted.
+    clock_confirm(): POST "/v1/clock/confirm" body(DateConfirmation) -> ClusterClock,
+        "clock confirm" [No, No, No], Standard, errors [400, 503];
+    /// Returns the cluster status.
+    cluster_show(): GET "/v1/cluster" -> Cluster,
+        "cluster show" [Yes, Yes, No], Standard;
+    /// Lists the cluster's actors: trunks, queues, connectors, signed-in agents, then live calls.
+    actor_list(): GET "/v1/actors" -> [Actor],
+        "actor list" [All, All, No], Standard;
+    /// Fault injection: makes an actor panic, to rehearse its restart and the alarm. Returns its `node`.
+    actor_crash(kind, id): POST "/v1/actors/{kind}/{id}/crash" -> _,
+        "actor crash" [No, No, No], Standard, errors [404, 409];
+    /// Lists nodes, querying each for its status.
+    node_list(): GET "/v1/nodes" -> [Node],
+        "node list" [House, House, No], Standard;
+    /// Returns a node.
+    node_show(id): GET "/v1/nodes/{id}" -> Node,
+        "node show" [House, House, No], Standard, errors [404];
+    /// Lists node addresses for API client failover, nodes that are up first. All nodes serve the REST API on the same
+    /// port.
+    node_addresses(): GET "/v1/nodes/addresses" -> [String],
+        "node addresses" [Yes, Yes, Yes], Standard;
+    /// Creates a one-time join token.
+    node_invite(): POST "/v1/nodes/invite" body(Invite) -> Invitation,
+        "node invite" [No, No, No], Standard + Essential, errors [409, 503];
+}
+
+/// Join token parameters.
+#[derive(Debug, Deserialize, ToSchema)]
+pub struct Invite {
+    /// Lifetime in seconds.
+    pub ttl_s: u64,
+    /// Id of the new node. Defaults to the next unused id.
+    pub node: Option<u64>,
+}

@@ -1,0 +1,81 @@
+//! `POST /v1/commands`, and the grants of each command.
+
+use super::Grant::{self, All, House, No, Own, Queues, Yes};
+use super::{Access, Operation};
+use crate::{Command, CommandOutcome};
+
+operations! {
+    /// Executes a command.
+    command(): POST "/v1/commands" body(Command) -> CommandOutcome,
+        "command" PerCommand, Standard + Essential, errors [404, 409, 503];
+}
+
+/// Each command with its audit name, its `type`, and the grants of supervisors, readers and agents.
+///
+/// Attaching a customer to a call reveals the customer's record, so supervisors need an unscoped token for it. Agents
+/// choose among the customers with the caller's number or, once connected, those of the call's client.
+#[rustfmt::skip]
+pub static COMMANDS: &[Operation] = &[
+    action("agent sign-in", "agent_sign_in", [Queues, No, Own]),
+    action("agent sign-out", "agent_sign_out", [Queues, No, Own]),
+    action("agent pause", "agent_pause", [Queues, No, Own]),
+    action("agent ready", "agent_ready", [Queues, No, Own]),
+    action("agent extend", "agent_extend_wrap_up", [Queues, No, Own]),
+    action("agent extend", "wrap_up_more", [Queues, No, Own]),
+    action("agent wrap-up end", "wrap_up_done", [Queues, No, Own]),
+    action("agent help", "help", [Queues, No, Own]),
+    action("agent help seen", "help_seen", [Queues, No, Own]),
+    action("agent message", "message", [Queues, No, No]),
+    action("faq opened", "faq_opened", [House, No, Yes]),
+    action("call dial", "call_dial", [Queues, No, Own]),
+    action("call answer", "answer", [No, No, Own]),
+    action("call decline", "decline", [No, No, Own]),
+    action("call hangup", "call_hangup", [Queues, No, Own]),
+    action("call hold", "hold", [Queues, No, Own]),
+    action("call resume", "resume", [Queues, No, Own]),
+    action("call leg control", "call_leg", [Queues, No, Own]),
+    action("call connect", "call_connect", [Queues, No, Own]),
+    action("call transfer", "call_transfer", [Queues, No, Own]),
+    action("call complete", "call_complete", [Queues, No, Own]),
+    action("call reconnect", "call_reconnect", [Queues, No, Own]),
+    action("call join", "call_join", [Queues, No, Own]),
+    action("call listen", "call_listen", [Queues, No, No]),
+    action("call record, pause, resume", "call_record", [Queues, No, Own]),
+    action("call secret", "call_secret", [Queues, No, Own]),
+    action("call park", "call_park", [Queues, No, Own]),
+    action("call prioritize", "call_prioritize", [Queues, No, No]),
+    action("call prefer", "call_prefer", [Queues, No, No]),
+    action("call data", "call_data", [Queues, No, Own]),
+    action("call customer", "call_customer", [All, No, Own]),
+    action("call outcome", "outcome", [Queues, No, Own]),
+    action("call note", "note", [Queues, No, Own]),
+    action("call offer", "offer", [Queues, No, Own]),
+    action("call script", "script", [Queues, No, Own]),
+    action("call end-talk", "end_talk", [House, No, Own]),
+    action("call key-field", "key_field", [All, No, Own]),
+    action("call confirm", "confirm", [All, No, Own]),
+    action("call lead", "lead", [House, No, Own]),
+    action("lead call", "lead_call", [No, No, Own]),
+    action("callback cancel", "callback_cancel", [Queues, No, No]),
+    action("callback take", "callback_take", [Queues, No, No]),
+    action("case call", "case_call", [No, No, Own]),
+    action("task next", "task_next", [Queues, No, Own]),
+    action("task again", "task_again", [Queues, No, Own]),
+    action("call opt-out", "opt_out", [Queues, No, Own]),
+    action("hours open, close, follow", "hours_override", [All, No, No]),
+    action("trunk off, on", "trunk_use", [All, No, No]),
+    action("extension forward", "extension_forward", [Queues, No, Own]),
+    action("extension dnd", "extension_dnd", [Queues, No, Own]),
+    action("node drain", "node_drain", [No, No, No]),
+    action("node undrain", "node_undrain", [No, No, No]),
+    action("node remove", "node_remove", [No, No, No]),
+];
+
+const fn action(name: &'static str, tag: &'static str, grants: [Grant; 3]) -> Operation {
+    Operation {
+        name,
+        command: Some(tag),
+        access: Access::Roles(grants),
+        ..*command::OPERATION
+    }
+}

@@ -1,0 +1,110 @@
+//! Operations for conversations on digital channels.
+
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use crate::*;
+
+operations! {
+    /// Lists conversations, newest first.
+    interaction_list(): GET "/v1/interactions" query(ConversationQuery) -> [Conversation],
+        "interaction list" [Queues, Queues, Own], Standard, errors [400];
+    /// Returns an open or closed conversation.
+    interaction_show(id): GET "/v1/interactions/{id}" -> Conversation,
+        "interaction show" [Queues, Queues, Own], Standard, errors [404];
+    /// Lists a conversation's messages and internal notes, oldest first.
+    interaction_transcript(id): GET "/v1/interactions/{id}/messages" query(MessageQuery) -> [ConversationMessage],
+        "interaction transcript" [Queues, Client, Own], Standard, errors [404];
+    /// Downloads an attachment. It is never served with the sender's media type, so a browser does not run it.
+    interaction_attachment(id, attachment):
+        GET "/v1/interactions/{id}/attachments/{attachment}" -> ("application/octet-stream"),
+        "interaction attachment" [Queues, Client, Own], Standard, errors [404];
+    /// Sends an e-mail, SMS or messenger message. A reply enters the account's queue.
+    interaction_send(): POST "/v1/interactions" body(NewConversation) -> ConversationMessage,
+        "interaction send" [Queues, No, Own], Message, errors [400, 404, 409, 413];
+    /// Sends a reply, or adds an internal note.
+    interaction_reply(id): POST "/v1/interactions/{id}/messages" body(NewConversationMessage) -> ConversationMessage,
+        "interaction reply" [Queues, No, Own], Message + Essential, errors [404, 409, 413];
+    /// Uploads an attachment for a new conversation. It expires after a day unless this token sends it.
+    attachment_upload(): POST "/v1/attachments" query(AttachmentQuery) body(FileBody) -> MessageAttachment,
+        "interaction upload" [House, No, Own], Message, errors [400, 413];
+    /// Uploads an attachment for a reply or draft.
+    interaction_upload(id): POST "/v1/interactions/{id}/attachments" query(AttachmentQuery) body(FileBody) -> MessageAttachment,
+        "interaction upload" [Queues, No, Own], Message, errors [400, 404, 413];
+    /// Returns a conversation's draft, which may be empty.
+    interaction_draft(id): GET "/v1/interactions/{id}/draft" -> ConversationDraft,
+        "interaction draft" [Queues, No, Own], Standard, errors [404];
+    /// Saves the `text` and `attachments` of a draft. The agent's next message deletes it.
+    interaction_save_draft(id): PUT "/v1/interactions/{id}/draft" body(NewConversationMessage) -> ConversationDraft,
+        "interaction draft" [No, No, Own], Message, errors [404, 409, 413];
+    /// Accepts, declines, transfers, links or closes a conversation, or retries or dismisses one of its messages.
+    interaction_command(id): POST "/v1/interactions/{id}/commands" body(ConversationCommand) -> Conversation,
+        "interaction command" [Queues, No, Own], Message + Essential, errors [400, 404, 409];
+    /// Deletes a conversation with its messages, attachments and timeline entry. Unsent messages are cancelled.
+    interaction_delete(id): DELETE "/v1/interactions/{id}" -> Conversation,
+        "interaction delete" [No, No, No], Standard, errors [404];
+    /// Lists set-aside, failed and unknown messages that nobody has retried or dismissed, newest first.
+    interaction_problems(): GET "/v1/message-problems" query(ProblemQuery) -> [MessageProblem],
+        "interaction problems" [Queues, Queues, Own], Standard;
+    /// Returns an agent's offered and active conversations.
+    interaction_inbox(id): GET "/v1/agents/{id}/inbox" query(InboxQuery) -> AgentInbox,
+        "interaction inbox" [Queues, No, Own], Standard, errors [404];
+}
+
+/// The metadata of an upload.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct AttachmentQuery {
+    /// The file name.
+    pub name: String,
+    /// The media type.
+    #[serde(rename = "type")]
+    pub media_type: Option<String>,
+}
+
+/// Filters of conversations.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct ConversationQuery {
+    /// `open` (the default), `closed`, `all`, `deferred`, `waiting`, `offered` or `active`.
+    pub state: Option<String>,
+    /// `chat`, `email`, `sms`, `connector` or `fax`.
+    pub channel: Option<String>,
+    /// An account, such as `email:support`.
+    pub account: Option<String>,
+    /// A queue that it has been in.
+    pub queue: Option<String>,
+    /// An agent who is offered it or has handled it.
+    pub agent: Option<String>,
+    /// A customer id.
+    pub customer: Option<String>,
+    /// A case id.
+    pub case: Option<String>,
+    /// The external party's address; a number as E.164.
+    pub address: Option<String>,
+    /// The last id of the previous page.
+    pub before: Option<String>,
+    /// The page size.
+    pub limit: Option<usize>,
+}
+
+/// A long poll.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct InboxQuery {
+    /// Waits up to 20 s for a `version` other than this.
+    pub after: Option<String>,
+}
+
+/// The size of a list.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct ProblemQuery {
+    /// The maximum number of entries.
+    pub limit: Option<usize>,
+}
+
+/// A page of a transcript.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct MessageQuery {
+    /// The last sequence number of the previous page.
+    pub after: Option<u32>,
+    /// The page size; 200 by default. Large messages shorten a page.
+    pub limit: Option<usize>,
+}

@@ -1,0 +1,293 @@
+//! Operations for customers, records, cases and imports.
+
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use crate::*;
+
+operations! {
+    /// Searches products for a lead.
+    product_search(): GET "/v1/desk/products" query(ProductQuery) -> [DeskProduct],
+        "products for a lead" [House, No, Own], Standard, errors [403, 404];
+    /// Lists customers by id, number, name or segment.
+    customer_list(): GET "/v1/customers" query(CustomerQuery) -> [Customer],
+        "customer list" [All, No, No], Standard;
+    /// Returns a customer with recent contacts, newest first. The id of a merged customer resolves to the surviving
+    /// one.
+    customer_show(id): GET "/v1/customers/{id}" query(PageQuery) -> CustomerCard,
+        "customer show" [House, No, Own], Standard, errors [404];
+    /// Creates a customer with a generated id.
+    customer_create(): POST "/v1/customers" body(CustomerProfile) -> Customer,
+        "customer create" [All, No, No], Standard, errors [400];
+    /// Creates or replaces a customer.
+    customer_replace(id): PUT "/v1/customers/{id}" body(CustomerProfile) -> Customer,
+        "customer edit" [All, No, No], Standard, errors [400, 409];
+    /// Partially updates a customer.
+    customer_edit(id): PATCH "/v1/customers/{id}" body(CustomerPatch) -> Customer,
+        "customer edit" [All, No, No], Standard, errors [400, 404, 409];
+    /// Deletes a customer with their timeline, records, cases and history. CDRs are retained.
+    customer_remove(id): DELETE "/v1/customers/{id}" -> _,
+        "customer remove" [All, No, No], Standard, errors [404];
+    /// Merges a customer into another, moving numbers, contacts, records, cases, campaign tasks and history. The
+    /// target's field values take precedence; the source fills empty fields.
+    customer_merge(id): POST "/v1/customers/{id}/merge" body(MergeWish) -> CustomerMerge,
+        "customer merge" [All, No, No], Standard, errors [400, 404, 409];
+    /// Imports a batch of customers.
+    customer_import(): POST "/v1/customers/import" body(CustomerUpload) -> CustomerImport,
+        "customer import" [All, No, No], Import, errors [400, 409, 503];
+    /// Validates rows without storing them, and returns the invalid ones.
+    import_check(): POST "/v1/imports/check" body(ImportCheck) -> [CustomerReject],
+        "import check" [OrClient, No, No], Import, errors [400];
+    /// Lists running and finished imports.
+    import_batch_list(): GET "/v1/imports" -> [CustomerImport],
+        "imports of customers" [All, No, No], Standard;
+    /// Returns an import's progress.
+    import_batch_show(id): GET "/v1/imports/{id}" -> CustomerImport,
+        "imports of customers" [All, No, No], Standard, errors [404];
+    /// Lists an import's rejected rows in file order.
+    import_rejects(id): GET "/v1/imports/{id}/rejects" query(PageQuery) -> [CustomerReject],
+        "imports of customers" [All, No, No], Standard;
+    /// Lists the imports of the last 30 days that changed something, oldest first.
+    import_list(): GET "/v1/import-runs" query(ImportRunQuery) -> [ImportRun],
+        "import list" [All, No, No], Standard, errors [400];
+    /// Returns a run, with the progress of its undo. The id of an upload selects its latest run.
+    import_show(id): GET "/v1/import-runs/{id}" -> ImportRun,
+        "import show" [All, No, No], Standard, errors [404];
+    /// Lists the rows that the undo of a run has spared so far, in import order.
+    import_spared(id): GET "/v1/import-runs/{id}/spared" query(ImportRunQuery) -> [SparedRow],
+        "import spared" [All, No, No], Standard, errors [400, 404];
+    /// Starts to undo a run in the background; poll it until its state is `undone`. Repeating the request retries the
+    /// spared rows.
+    import_undo(id): POST "/v1/import-runs/{id}/undo" -> ImportRun,
+        "import undo" [All, No, No], Standard, errors [404, 503];
+    /// Looks up a phone number in an external CRM from this node. Stores nothing.
+    customer_fetch(): GET "/v1/card" query(CardQuery) -> CardTest,
+        "customer fetch" [No, No, No], Standard, errors [400, 404];
+    /// Lists calls pending write-back to an external CRM, oldest first. The list is truncated per CRM.
+    write_back_list(): GET "/v1/unwritten" -> [UnwrittenCall],
+        "calls not written yet" [All, No, No], Standard;
+    /// Returns a customer's retained history, newest first. Versions of merged customers follow, unless `at` is set.
+    customer_history(id): GET "/v1/customers/{id}/history" query(VersionQuery) -> [PastVersion],
+        "customer history" [All, No, No], Standard, errors [404];
+    /// Lists the configured segments and computed values with their customer counts.
+    segment_list(): GET "/v1/segments" -> CustomerSegments,
+        "segment list" [All, All, No], Standard;
+    /// Previews a formula by scanning for matching customers for a few seconds. Saves nothing.
+    segment_try(): GET "/v1/segments/try" query(SegmentTestQuery) -> SegmentTry,
+        "segment try" [All, No, No], Standard, errors [400, 404];
+    /// Returns the sales funnel counts.
+    customer_steps(): GET "/v1/steps" query(StepsQuery) -> CustomerSteps,
+        "customer steps" [All, All, No], Standard, errors [400];
+    /// Lists record types and their fields, starting with the customer fields.
+    record_kinds(): GET "/v1/kinds" -> [Kind],
+        "record kinds" [House, House, Yes], Standard;
+    /// Lists records of one type, by id or by customer.
+    ///
+    /// The type `contact` lists all customers' contacts, with the fields used for import.
+    record_list(kind): GET "/v1/records/{kind}" query(RecordQuery) -> [Record],
+        "record list" [House, No, Own], Standard, errors [400, 404];
+    /// Returns a record.
+    record_show(kind, id): GET "/v1/records/{kind}/{id}" -> Record,
+        "record show" [House, No, Own], Standard, errors [404];
+    /// Creates a record with a generated id.
+    record_create(kind): POST "/v1/records/{kind}" body(RecordWish) -> Record,
+        "record create" [All, No, No], Standard, errors [400, 404];
+    /// Creates or replaces a record.
+    record_replace(kind, id): PUT "/v1/records/{kind}/{id}" body(RecordWish) -> Record,
+        "record set" [All, No, No], Standard, errors [400, 404, 409];
+    /// Partially updates a record.
+    record_set(kind, id): PATCH "/v1/records/{kind}/{id}" body(RecordPatch) -> Record,
+        "record set" [All, No, No], Standard, errors [400, 404, 409];
+    /// Deletes a record and its history.
+    record_delete(kind, id): DELETE "/v1/records/{kind}/{id}" -> _,
+        "record delete" [All, No, No], Standard, errors [404];
+    /// Imports a batch of records.
+    ///
+    /// The type `contact` imports contact history, with the fields `date`, `direction`, `channel`, `disposition`,
+    /// `seconds`, `agent`, `outcome` and `note`.
+    record_import(kind): POST "/v1/records/{kind}/import" body(RecordUpload) -> CustomerImport,
+        "record import" [All, No, No], Import, errors [400, 404, 409, 503];
+    /// Returns a record's retained history, newest first.
+    record_history(kind, id): GET "/v1/records/{kind}/{id}/history" query(VersionQuery) -> [PastVersion],
+        "record history" [All, No, No], Standard, errors [404];
+    /// Lists open cases by due date, then closed cases, newest first.
+    case_list(): GET "/v1/cases" query(CaseQuery) -> CasePage,
+        "case list" [Queues, Client, Own], Standard, errors [400, 404];
+    /// Returns a case with its notes.
+    case_show(id): GET "/v1/cases/{id}" -> Case,
+        "case show" [Queues, Client, Own], Standard, errors [404];
+    /// Opens a case.
+    case_open(): POST "/v1/cases" body(CaseWish) -> Case,
+        "case open" [House, No, Own], Standard, errors [400, 404, 409];
+    /// Updates a case's owner, step, due date or state, or adds a note.
+    case_edit(id): PATCH "/v1/cases/{id}" body(CaseWish) -> Case,
+        "case edit" [House, No, Own], Standard, errors [400, 404, 409];
+    /// Deletes a case and its history.
+    case_delete(id): DELETE "/v1/cases/{id}" -> _,
+        "case delete" [No, No, No], Standard, errors [404];
+    /// Returns a case's retained history, newest first.
+    case_history(id): GET "/v1/cases/{id}/history" query(VersionQuery) -> [PastVersion],
+        "case history" [All, No, No], Standard, errors [404];
+    /// Counts open cases, and cases opened and closed per day, by type, product, owner or client.
+    case_count(): GET "/v1/cases/count" query(CaseCountQuery) -> CaseCounts,
+        "case count" [Queues, Queues, No], Standard, errors [400];
+    /// Lists the configured case types.
+    case_kinds(): GET "/v1/cases/kinds" -> [CaseKind],
+        "case kinds" [House, House, Yes], Standard;
+    /// Exports a person's data (GDPR access request) as a ZIP file: a readable page, a machine-readable copy,
+    /// recordings and voicemail.
+    customer_data(): GET "/v1/person/data" query(PersonQuery) -> ("application/zip"),
+        "customer data" [All, No, No], Untimed, errors [400, 404, 503];
+    /// Erases a person (GDPR): immediately from the database, indexes, events, audit log, recordings and voicemail, and
+    /// within a day from all nodes' disks. CDRs are anonymised.
+    customer_erase(): POST "/v1/erasures" body(ErasureWish) -> Erasure,
+        "customer erase" [No, No, No], Standard, errors [400, 404, 409, 503];
+    /// Lists erasures, newest first: all that await a node's confirmation, and the last 100 others.
+    customer_erasures(): GET "/v1/erasures" -> [Erasure],
+        "customer erasures" [All, No, No], Standard;
+    /// Lists CRM syncs.
+    customer_copies(): GET "/v1/copies" -> [CustomerCopy],
+        "customer copies" [All, No, No], Standard;
+    /// Starts a full CRM sync.
+    customer_copy(name): POST "/v1/copies/{name}/run" -> _,
+        "customer copy" [All, No, No], Standard, errors [404];
+}
+
+/// Case filters.
+#[derive(Debug, Default, Deserialize, IntoParams)]
+pub struct CaseQuery {
+    /// Only cases assigned to the token's agent, or to that agent's team or queues.
+    pub mine: Option<bool>,
+    /// Filter by owner: `agent:ID`, `team:NAME`, `queue:NAME`, an agent's name, or `nobody`.
+    pub owner: Option<String>,
+    /// Filter by case type.
+    pub kind: Option<String>,
+    /// `open`, `waiting`, `closed` or `all`. Defaults to all but closed cases.
+    pub state: Option<String>,
+    /// Filter by customer id, number or name.
+    pub customer: Option<String>,
+    /// Only overdue cases.
+    pub overdue: Option<bool>,
+    /// Filter by client.
+    pub client: Option<String>,
+    /// Cursor: `next` from the previous page.
+    pub after: Option<String>,
+    /// Page size, at most 1,000.
+    pub limit: Option<usize>,
+}
+
+/// Case statistics parameters.
+#[derive(Debug, Default, Deserialize, IntoParams)]
+pub struct CaseCountQuery {
+    /// Group by `kind` (default), `product`, `owner` or `client`.
+    pub by: Option<String>,
+    /// Start time: RFC 3339, or a date or time in the tenant's time zone. Defaults to the last 30 days.
+    pub from: Option<String>,
+    /// End time. Defaults to now.
+    pub to: Option<String>,
+}
+
+/// External CRM lookup parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct CardQuery {
+    /// Phone number in national or international format.
+    pub number: String,
+    /// Name of the external CRM. Required if several are configured.
+    pub crm: Option<String>,
+}
+
+/// Customer filters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct CustomerQuery {
+    /// Phone number in national or international format.
+    pub number: Option<String>,
+    /// Prefix of the name or of any word in it; any substring for Chinese names.
+    pub name: Option<String>,
+    /// Fuzzy search: also matches `name` or `number` against customer ids, and ignores word order and umlaut
+    /// spelling. Results are not paginated.
+    pub loose: Option<bool>,
+    /// Filter by segment.
+    pub segment: Option<String>,
+    /// Cursor: id of the last customer on the previous page.
+    pub after: Option<String>,
+    /// Page size, at most 1,000.
+    pub limit: Option<usize>,
+}
+
+/// Pagination parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct PageQuery {
+    /// Cursor or line number of the last item on the previous page.
+    pub after: Option<String>,
+    /// Page size, at most 1,000.
+    pub limit: Option<usize>,
+}
+
+/// The data subject.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct PersonQuery {
+    /// Customer id.
+    pub customer: Option<String>,
+    /// Phone number or e-mail address of a person without a customer record.
+    pub number: Option<String>,
+}
+
+/// Pagination.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct ImportRunQuery {
+    /// The id of the last run, or the cursor of the last spared row, on the previous page.
+    pub after: Option<String>,
+    /// Page size, at most 1,000.
+    pub limit: Option<usize>,
+}
+
+/// Product search parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct ProductQuery {
+    /// The call that the lead belongs to, live or ended.
+    pub call: String,
+    /// Search terms, matched against product ids and fields. If omitted, the first products are listed.
+    pub q: Option<String>,
+    /// Number of results, at most 20.
+    pub limit: Option<usize>,
+}
+
+/// Record filters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct RecordQuery {
+    /// Only this customer's records, newest first.
+    pub customer: Option<String>,
+    /// Cursor: id of the last record on the previous page.
+    pub after: Option<String>,
+    /// Page size, at most 1,000.
+    pub limit: Option<usize>,
+}
+
+/// Point-in-time query parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct VersionQuery {
+    /// Only the version current at this time: RFC 3339, or a date or time in the tenant's time zone.
+    pub at: Option<String>,
+}
+
+/// Customer count filters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct StepsQuery {
+    /// Filter by client.
+    pub client: Option<String>,
+}
+
+/// Segment preview parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct SegmentTestQuery {
+    /// A formula, as in a segment's `when`.
+    pub when: Option<String>,
+    /// A configured segment, instead of a formula.
+    pub name: Option<String>,
+    /// Filter by client.
+    pub client: Option<String>,
+    /// Cursor from the previous response.
+    pub after: Option<String>,
+    /// Number of matching customers to return with reasons. Default 20, maximum 100.
+    pub show: Option<usize>,
+}

@@ -1,0 +1,233 @@
+//! What an operation declares, and the macro that declares it.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use utoipa::openapi::path::{Parameter, ParameterIn};
+use utoipa::openapi::{RefOr, Schema};
+use utoipa::{IntoParams, ToSchema};
+
+/// An operation of the API.
+#[derive(Clone, Copy, Debug)]
+pub struct Operation {
+    /// The name in the audit trail, which is that of the CLI verb if there is one.
+    pub name: &'static str,
+    /// The HTTP method.
+    pub method: &'static str,
+    /// The path, with parameters in braces.
+    pub path: &'static str,
+    /// The `type` of one of the [`COMMANDS`](super::COMMANDS).
+    pub command: Option<&'static str>,
+    /// Who may use it.
+    pub access: Access,
+    /// Its body limit and timeout.
+    pub class: Class,
+    /// Exceptions to the general rules.
+    pub flags: &'static [Flag],
+    /// The lines of its doc comment.
+    pub doc: &'static [&'static str],
+    /// The name, schema and description of each path parameter.
+    pub parameters: &'static [(&'static str, SchemaFn, &'static str)],
+    /// The query parameters.
+    pub query: &'static [QueryFn],
+    /// The request body.
+    pub body: Content,
+    /// The body of a successful response.
+    pub response: Content,
+    /// The error statuses that OpenAPI lists.
+    pub errors: &'static [u16],
+}
+
+/// Who may use an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// Anyone, without a token.
+    Public,
+    /// Administrators, and supervisors, readers and agents with these grants.
+    Roles([Grant; 3]),
+    /// Each of the [`COMMANDS`](super::COMMANDS) has its own grants.
+    PerCommand,
+}
+
+/// How far a role may use an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Grant {
+    /// Not at all.
+    No,
+    /// For everything, whatever the token is limited to.
+    Yes,
+    /// For everything; not with a token that is limited to queues or to a client company.
+    All,
+    /// For everything; with a token that is limited to queues or to a client company, for these.
+    Queues,
+    /// As [`Grant::Queues`], but not with a token that is limited to a client company.
+    House,
+    /// Only with a token that is limited to a client company, for what belongs to it.
+    Client,
+    /// Unscoped tokens for everything, and client-scoped ones for their client.
+    OrClient,
+    /// Only a client's administrator, for that client.
+    ClientAdmin,
+    /// For the agent's own state, calls and customer.
+    Own,
+}
+
+impl Grant {
+    /// As the documentation shows it.
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::No => "–",
+            Self::Yes => "yes",
+            Self::All => "all",
+            Self::Queues => "queues",
+            Self::House => "internal",
+            Self::Client => "client",
+            Self::OrClient => "all or client",
+            Self::ClientAdmin => "client admin",
+            Self::Own => "own",
+        }
+    }
+}
+
+/// Selects an operation's body limit, timeout and other middleware.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Class {
+    /// A small body and the request timeout.
+    Standard,
+    /// The body may contain a conversation's message.
+    Message,
+    /// The body may contain a table or an announcement.
+    Import,
+    /// The body may contain a site configuration with its files.
+    Upload,
+    /// Streams and long reads, without a timeout.
+    Untimed,
+    /// As `Standard`, but the response is neither cached nor masked.
+    Account,
+    /// As `Account`, for [`Access::Public`].
+    Login,
+    /// A health probe, for [`Access::Public`]: load balancers send no token.
+    Probe,
+}
+
+/// An exception to the general rules.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Flag {
+    /// A write that is accepted while disks are full: repairs, logins, opt-outs, and finishing work in progress.
+    Essential,
+    /// No OpenAPI entry is derived.
+    Unlisted,
+}
+
+/// The body of a request or response.
+#[derive(Clone, Copy, Debug)]
+pub enum Content {
+    /// None, or JSON without a schema.
+    Unspecified,
+    /// A JSON value.
+    Json(SchemaFn),
+    /// A JSON array of such values.
+    List(SchemaFn),
+    /// A file: its media type, which is empty if the query selects it, and a description.
+    File(&'static str, &'static str),
+}
+
+/// The type of a body that is not JSON.
+#[derive(Debug)]
+pub enum FileBody {}
+
+/// A JSON object with arbitrary keys.
+pub type JsonObject = BTreeMap<String, Value>;
+/// Named OpenAPI schemas.
+pub type Components = Vec<(String, RefOr<Schema>)>;
+/// Returns a type's schema, and adds the components that it refers to.
+pub type SchemaFn = fn(&mut Components) -> Value;
+/// Returns the parameters of a query type.
+pub type QueryFn = fn() -> Vec<Parameter>;
+
+pub(super) fn schema_of<T: ToSchema>(components: &mut Components) -> Value {
+    T::schemas(components);
+    register(&T::name(), T::schema(), components)
+}
+
+fn register(name: &str, schema: RefOr<Schema>, components: &mut Components) -> Value {
+    if matches!(name, "String" | "u64") {
+        return json!(schema);
+    }
+    components.push((name.to_owned(), schema));
+    json!({"$ref": format!("#/components/schemas/{name}")})
+}
+
+pub(super) fn parameters_of<T: IntoParams>() -> Vec<Parameter> {
+    T::into_params(|| Some(ParameterIn::Query))
+}
+
+/// Each entry yields a function that builds the client's request, and a module of the same name for the server.
+macro_rules! operations {
+    ($(
+        $(#[doc = $doc:literal])+
+        $id:ident($($param:ident $(: $param_type:ident)? $(= $param_doc:literal)?),*):
+        $method:ident $path:literal $(query($($query:ident),+))? $(body($body:tt))? -> $response:tt,
+        $name:literal $access:tt, $class:ident $(+ $flag:ident)* $(, errors [$($error:literal),+])?;
+    )+) => {
+        pub(super) const DECLARED: &[&super::Operation] = &[$($id::OPERATION),+];
+        $(
+            $(#[doc = $doc])+
+            pub fn $id($($param: &str),*) -> super::Request<$id::Output, operations!(@type $($body)?)> {
+                let path = format_args!($path $(, $param = super::percent_encode($param))*).to_string();
+                super::Request::new(stringify!($method), path, const { $id::OPERATION.query })
+            }
+
+            #[doc = concat!("`", stringify!($method), " ", $path, "`")]
+            pub mod $id {
+                #[allow(unused_imports, reason = "not every operation names a type")]
+                use super::*;
+                use $crate::ops::declaration as decl;
+
+                /// The path parameters, queries and body that the handler extracts, as nested pairs.
+                pub type Inputs = operations!(@pairs
+                    $(operations!(@param $($param_type)?),)* $($($query,)+)? $(operations!(@type $body),)?);
+                /// The body of a successful response.
+                pub type Output = operations!(@type $response);
+                /// The declaration.
+                pub const OPERATION: &decl::Operation = &decl::Operation {
+                    name: $name,
+                    method: stringify!($method),
+                    path: $path,
+                    command: None,
+                    access: operations!(@access $access),
+                    class: decl::Class::$class,
+                    flags: &[$(decl::Flag::$flag),*],
+                    doc: &[$($doc),+],
+                    parameters: &[$((
+                        stringify!($param),
+                        decl::schema_of::<operations!(@param $($param_type)?)> as decl::SchemaFn,
+                        concat!($($param_doc)?),
+                    )),*],
+                    query: &[$($(decl::parameters_of::<$query>),+)?],
+                    body: operations!(@content $($body)?),
+                    response: operations!(@content $response),
+                    errors: &[$($($error),+)?],
+                };
+            }
+        )+
+    };
+    (@access [$($grant:ident),+]) => { decl::Access::Roles([$(decl::Grant::$grant),+]) };
+    (@access $access:ident) => { decl::Access::$access };
+    (@param) => { String };
+    (@param $type:ident) => { $type };
+    (@pairs) => { () };
+    (@pairs $first:ty, $($rest:ty,)*) => { ($first, operations!(@pairs $($rest,)*)) };
+    (@type) => { () };
+    (@type _) => { serde_json::Value };
+    (@type FileBody) => { $crate::ops::FileBody };
+    (@type ($($file:literal),+)) => { $crate::ops::FileBody };
+    (@type [$type:ident]) => { Vec<$type> };
+    (@type $type:ident) => { $type };
+    (@content $(_)?) => { decl::Content::Unspecified };
+    (@content FileBody) => { decl::Content::File("application/octet-stream", "") };
+    (@content JsonObject) => { decl::Content::Json(|_| serde_json::json!({"type": "object"})) };
+    (@content ($media:literal $(, $doc:literal)?)) => { decl::Content::File($media, concat!($($doc)?)) };
+    (@content [$type:ident]) => { decl::Content::List(decl::schema_of::<$type>) };
+    (@content $type:ident) => { decl::Content::Json(decl::schema_of::<$type>) };
+}

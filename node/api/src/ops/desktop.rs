@@ -1,0 +1,68 @@
+//! Operations for the agent desktop.
+
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use crate::*;
+
+operations! {
+    /// Returns the full state of an agent's desktop.
+    agent_desk(): GET "/v1/desk" query(DeskQuery) -> Desk,
+        "agent desk" [House, No, Own], Standard, errors [400, 404];
+    /// Searches the agents, extensions, queues and other transfer targets, with their presence.
+    agent_directory(): GET "/v1/desk/directory" query(SearchQuery) -> DeskDirectory,
+        "agent directory" [No, No, Own], Standard, errors [400];
+    /// Lists the agent's calls of the last seven days, including missed direct calls.
+    agent_history(): GET "/v1/desk/history" query(HistoryQuery) -> DeskHistory,
+        "agent history" [No, No, Own], Standard, errors [400];
+    /// Searches customers by name, number or id, for a signed-in agent. During a call the search covers the call's
+    /// client, otherwise the clients of the agent's queues; customers without a client are included, unless the login
+    /// belongs to a client. The audit log records the customers returned.
+    customer_search(): GET "/v1/desk/customers" query(SearchQuery) -> DeskMatches,
+        "customer search" [No, No, Own], Standard, errors [400, 403, 503];
+    /// Returns the screen pop, outcomes and transfer targets of a conversation that the agent holds.
+    interaction_screen_pop(id): GET "/v1/interactions/{id}/desk" -> DeskInteraction,
+        "interaction screen pop" [No, No, Own], Standard, errors [404];
+    /// Issues SIP credentials for the agent desktop's WebRTC softphone on the agent's extension. They expire after a
+    /// few minutes, or with the access token if sooner. The desktop renews them automatically.
+    agent_phone(): POST "/v1/desk/phone" -> DeskPhone,
+        "agent phone" [No, No, Own], Standard + Essential, errors [400, 409];
+    /// Searches the FAQ, best match first. Phone numbers in answers are not masked: they are meant for callers and must
+    /// survive export and re-import.
+    faq_list(): GET "/v1/faq" query(FaqQuery) -> [Faq],
+        "faq list" [Queues, Queues, Yes], Standard;
+}
+
+/// FAQ search parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct FaqQuery {
+    /// Search terms. If omitted, entries are listed in configured order.
+    pub q: Option<String>,
+    /// Number of results. Default 10; maximum 50 with `q`, 1,000 without.
+    pub limit: Option<usize>,
+    /// Number of entries to skip. Only without `q`.
+    pub skip: Option<usize>,
+    /// Only this client's entries. By default, the shared entries and those of the clients in scope.
+    pub client: Option<String>,
+}
+
+/// Search parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct SearchQuery {
+    /// A name or number, at most 100 characters.
+    pub q: Option<String>,
+}
+
+/// Pagination of the call history.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct HistoryQuery {
+    /// The `cursor` of the previous page.
+    pub before: Option<u64>,
+}
+
+/// Agent desktop parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct DeskQuery {
+    /// The agent. Defaults to the token's agent.
+    pub agent: Option<String>,
+}

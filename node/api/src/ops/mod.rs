@@ -1,0 +1,49 @@
+//! Every operation of the API, declared once. The router, the OpenAPI document, the permission checks and the
+//! clients' requests derive from these declarations. `docs/internals/extending.md` explains their syntax.
+
+#[macro_use]
+mod declaration;
+mod request;
+
+pub use self::declaration::*;
+pub use self::request::{Request, percent_encode};
+
+macro_rules! domains {
+    ($($domain:ident),*) => {
+        $(pub use self::$domain::*;)*
+
+        /// All operations, one per method and path. [`COMMANDS`] has the individual commands.
+        pub fn all() -> impl Iterator<Item = &'static Operation> {
+            [$($domain::DECLARED),*].into_iter().flatten().copied()
+        }
+    };
+}
+
+mod acd;
+mod call;
+mod cluster;
+mod commands;
+mod conversation;
+mod crm;
+mod demo;
+mod desktop;
+mod fax;
+mod ivr;
+mod operations;
+mod outbound;
+mod pbx;
+mod quality;
+mod recording;
+mod security;
+mod site;
+mod statistics;
+mod targets;
+mod training;
+mod transcript;
+mod trunk;
+mod voicemail;
+
+domains! {
+    acd, call, cluster, commands, conversation, crm, demo, desktop, fax, ivr, operations,
+    outbound, pbx, quality, recording, security, site, statistics, targets, training, transcript, trunk, voicemail
+}

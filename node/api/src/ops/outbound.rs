@@ -1,0 +1,115 @@
+//! Operations for campaigns, their tasks and the DNC list.
+
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use crate::*;
+
+operations! {
+    /// Lists campaigns in site file order.
+    campaign_list(): GET "/v1/campaigns" -> [Campaign],
+        "campaign list" [Queues, Queues, Own], Standard;
+    /// Returns a campaign.
+    campaign_show(name): GET "/v1/campaigns/{name}" -> Campaign,
+        "campaign show" [Queues, Queues, Own], Standard, errors [404];
+    /// Previews which customers a campaign's rule matches, and why. Creates no tasks.
+    campaign_try(name): GET "/v1/campaigns/{name}/try" query(CampaignTestQuery) -> CampaignTrial,
+        "campaign try" [All, No, No], Standard, errors [400, 404];
+    /// Returns the answered and abandoned calls of a predictive campaign, oldest period first.
+    campaign_compliance(name): GET "/v1/campaigns/{name}/compliance" query(ComplianceQuery) -> [Compliance],
+        "campaign compliance" [Queues, Queues, No], Standard, errors [404];
+    /// Pauses a campaign. Calls in progress continue.
+    campaign_pause(name): POST "/v1/campaigns/{name}/pause" -> Campaign,
+        "campaign pause" [Queues, No, No], Standard + Essential, errors [404];
+    /// Resumes a paused campaign.
+    campaign_resume(name): POST "/v1/campaigns/{name}/resume" -> Campaign,
+        "campaign resume" [Queues, No, No], Standard, errors [404];
+    /// Imports rows into a campaign's call list.
+    task_import(name): POST "/v1/campaigns/{name}/import" body(TaskUpload) -> TasksTaken,
+        "task import" [All, No, No], Import, errors [400, 404, 503];
+    /// Lists campaign tasks, newest first.
+    task_list(): GET "/v1/tasks" query(TaskQuery) -> TaskPage,
+        "task list" [Queues, No, No], Standard, errors [400, 404];
+    /// Returns a task with its call attempts and their recordings.
+    task_show(id): GET "/v1/tasks/{id}" -> Task,
+        "task show" [Queues, No, No], Standard, errors [404];
+    /// Creates a task, unless the customer already has an open one in the campaign.
+    task_add(): POST "/v1/tasks" body(TaskWish) -> Task,
+        "task add" [All, No, No], Standard, errors [400, 404, 409];
+    /// Reschedules an open task. If it is a case's follow-up call, the case is updated too.
+    task_edit(id): PATCH "/v1/tasks/{id}" body(TaskEdit) -> _,
+        "task edit" [Queues, No, No], Standard, errors [400, 404, 409];
+    /// Reports a conversion that happened outside the call, or withdraws the report.
+    task_convert(id): POST "/v1/tasks/{id}/conversion" body(TaskConversion) -> _,
+        "task convert" [Queues, No, No], Standard, errors [404, 409];
+    /// Cancels a task. Its history is retained.
+    task_drop(id): DELETE "/v1/tasks/{id}" query(TaskDropQuery) -> _,
+        "task drop" [Queues, No, No], Standard, errors [404];
+    /// Returns the do-not-call (DNC) list for campaigns.
+    dnc_list(): GET "/v1/optouts" query(DncQuery, DncList) -> [OptOut],
+        "optout list" [OrClient, No, No], Standard, errors [400];
+    /// Adds numbers to the do-not-call (DNC) list. If any number is invalid, none is added.
+    dnc_add(): POST "/v1/optouts" query(DncList) body(OptOutWish) -> _,
+        "optout add" [OrClient, No, No], Standard + Essential, errors [400];
+    /// Removes a number from the do-not-call (DNC) list.
+    dnc_remove(number): DELETE "/v1/optouts/{number}" query(DncList) -> _,
+        "optout remove" [OrClient, No, No], Standard, errors [404];
+}
+
+/// Pagination of a campaign preview.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct CampaignTestQuery {
+    /// Cursor: `next` from the previous page.
+    pub after: Option<String>,
+    /// Number of customers to return, at most 100.
+    pub limit: Option<usize>,
+}
+
+/// The grouping of a compliance report.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct ComplianceQuery {
+    /// One row per day instead of per 30-day period.
+    pub daily: Option<bool>,
+}
+
+/// Task filters.
+#[derive(Debug, Default, Deserialize, IntoParams)]
+pub struct TaskQuery {
+    /// Filter by campaign.
+    pub campaign: Option<String>,
+    /// Filter by state: `due`, `dialling`, `again`, `done` or `never`.
+    pub state: Option<String>,
+    /// Filter by customer id.
+    pub customer: Option<String>,
+    /// Filter by phone number, in national or international format.
+    pub number: Option<String>,
+    /// Cursor: `next` from the previous page.
+    pub after: Option<String>,
+    /// Page size, at most 1,000.
+    pub limit: Option<usize>,
+}
+
+/// Task cancellation parameters.
+#[derive(Debug, Default, Deserialize, IntoParams)]
+pub struct TaskDropQuery {
+    /// Cancellation reason.
+    pub why: Option<String>,
+}
+
+/// Do-not-call (DNC) list filters.
+#[derive(Debug, Default, Deserialize, IntoParams)]
+pub struct DncQuery {
+    /// Only this number.
+    pub number: Option<String>,
+    /// Cursor: the last number on the previous page.
+    pub after: Option<String>,
+    /// Page size, at most 1,000.
+    pub limit: Option<usize>,
+}
+
+/// Selects a do-not-call (DNC) list.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct DncList {
+    /// The client whose list to use. Defaults to a client-scoped token's client, otherwise to the global list.
+    pub client: Option<String>,
+}

@@ -1,0 +1,81 @@
+//! Operations for extensions, phones and the dial plan.
+
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use crate::*;
+
+operations! {
+    /// Returns the latest 40 REGISTER and 40 OPTIONS messages of a trunk.
+    trunk_trace(name): GET "/v1/trunks/{name}/trace" -> SipTrace,
+        "trunk trace" [No, No, No], Standard, errors [404];
+    /// Returns the latest 40 REGISTER and 40 OPTIONS messages of an extension, including failed registrations.
+    extension_trace(number): GET "/v1/extensions/{number}/trace" -> SipTrace,
+        "extension trace" [No, No, No], Standard, errors [404];
+    /// Lists business hours schedules.
+    hours_list(): GET "/v1/hours" -> [Hours],
+        "hours list" [All, All, No], Standard;
+    /// Returns a business hours schedule.
+    hours_show(name): GET "/v1/hours/{name}" -> Hours,
+        "hours show" [All, All, No], Standard, errors [404];
+    /// Returns the business hours for a past or future date, according to the active site configuration.
+    hours_day(name, date): GET "/v1/hours/{name}/days/{date}" -> HoursDay,
+        "hours show" [All, All, No], Standard, errors [400, 404];
+    /// Tests how a call would be routed, without placing it.
+    route_test(): GET "/v1/route" query(RouteTestQuery) -> RouteTest,
+        "route test" [All, All, No], Standard, errors [400, 404];
+    /// Lists blocked callers.
+    blocklist_list(): GET "/v1/blocklist" -> [BlockedCaller],
+        "blocklist list" [All, No, No], Standard;
+    /// Blocks callers: all of them, or none. Returns their entries.
+    blocklist_add(): POST "/v1/blocklist" body(NewBlock) -> [BlockedCaller],
+        "blocklist add" [All, No, No], Standard, errors [400, 409];
+    /// Unblocks a number, a prefix or `anonymous`.
+    blocklist_remove(caller): DELETE "/v1/blocklist/{caller}" -> _,
+        "blocklist remove" [All, No, No], Standard, errors [400, 404];
+    /// Lists SIP registrations.
+    registration_list(): GET "/v1/registrations" -> [Registration],
+        "registration list" [All, All, No], Standard;
+    /// Lists extensions.
+    extension_list(): GET "/v1/extensions" -> [ExtensionInfo],
+        "extension list" [All, All, No], Standard;
+    /// Returns an extension.
+    extension_show(number): GET "/v1/extensions/{number}" -> ExtensionInfo,
+        "extension show" [All, All, No], Standard, errors [404];
+    /// Imports extensions with existing passwords into the active site configuration, or updates them.
+    ///
+    /// Accepts JSON, or raw `text/csv` with `file`, `replace` and `dry_run` as query parameters.
+    extension_import(): POST "/v1/extensions/import" body(ExtensionImport) -> ExtensionsImported,
+        "extension import" [No, No, No], Import, errors [404, 409, 422, 503];
+    /// Lists provisioned phones.
+    phone_list(): GET "/v1/phones" -> [Phone],
+        "phone list" [All, All, No], Standard;
+    /// Returns a provisioned phone.
+    phone_show(mac): GET "/v1/phones/{mac}" -> Phone,
+        "phone show" [All, All, No], Standard, errors [404];
+    /// Adds a phone for provisioning. It can fetch its configuration and password from any node.
+    phone_add(): POST "/v1/phones" body(PhoneWish) -> Phone,
+        "phone add" [No, No, No], Standard, errors [400, 409, 503];
+    /// Adds or updates provisioned phones in one atomic import.
+    ///
+    /// Accepts JSON, or raw `text/csv` with `file` and `dry_run` as query parameters.
+    phone_import(): POST "/v1/phones/import" body(PhoneImport) -> PhonesImported,
+        "phone import" [No, No, No], Import, errors [409, 422, 503];
+    /// Allows a phone to fetch a password again, for example after a factory reset.
+    phone_renew(mac): POST "/v1/phones/{mac}/renew" -> Phone,
+        "phone renew" [No, No, No], Standard, errors [404, 503];
+    /// Removes a phone and revokes its SIP credentials, so it can no longer register.
+    phone_remove(mac): DELETE "/v1/phones/{mac}" -> _,
+        "phone remove" [No, No, No], Standard, errors [404, 503];
+}
+
+/// Route test parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct RouteTestQuery {
+    /// The caller: an extension or an external number.
+    pub from: String,
+    /// The dialled number.
+    pub to: String,
+    /// Call time: RFC 3339, or a date or time in the tenant's time zone. Defaults to now.
+    pub at: Option<String>,
+}

@@ -1,0 +1,123 @@
+//! Operations for users, tokens, the audit trail and fraud limits.
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::*;
+
+operations! {
+    /// Lists outbound call limits that are configured or in use, and client quotas. A client sees only its quotas.
+    limit_list(): GET "/v1/limits" -> [Limit],
+        "limit list" [OrClient, OrClient, No], Standard;
+    /// Returns the limits of an extension (`extension:1001` or `1001`), client (`client:acme`) or trunk
+    /// (`trunk:carrier`), with the calls they recently rejected or disconnected.
+    limit_show(of): GET "/v1/limits/{of}" -> LimitReport,
+        "limit show" [All, All, No], Standard, errors [404];
+    /// Describes the installed certificate. The key is never returned.
+    certificate_show(): GET "/v1/certificate" -> InstalledCertificate,
+        "certificate show" [No, No, No], Standard, errors [404];
+    /// Installs or replaces the certificate for the `[web]` name on all nodes. Connections and calls continue.
+    certificate_install(): PUT "/v1/certificate" body(CertificateUpload) -> InstalledCertificate,
+        "certificate install" [No, No, No], Standard, errors [400, 409];
+    /// Removes the certificate. Nodes fall back to `[tls]` in their node files, or to the cluster's CA.
+    certificate_remove(): DELETE "/v1/certificate" -> _,
+        "certificate remove" [No, No, No], Standard, errors [404];
+    /// Lists IP addresses banned after failed authentication or account scanning.
+    ban_list(): GET "/v1/bans" -> [Ban],
+        "ban list" [All, All, No], Standard;
+    /// Temporarily bans an IP address or network. Phones already registered from it are unaffected.
+    ban_add(): POST "/v1/bans" body(NewBan) -> Banned,
+        "ban add" [All, No, No], Standard, errors [400, 409, 503];
+    /// Lifts a ban. The source is banned again if the abuse continues.
+    ban_lift(source): DELETE "/v1/bans/{source}" -> _,
+        "ban lift" [All, No, No], Standard, errors [400, 404, 503];
+    /// Lists the users that the caller may manage.
+    user_list(): GET "/v1/users" -> [User],
+        "user list" [Queues, No, No], Account;
+    /// Adds a user, and returns the invitation link.
+    user_add(): POST "/v1/users" body(NewUser) -> UserInvitation,
+        "user add" [Queues, No, No], Account, errors [400, 404, 409];
+    /// Discards a user's password, single sign-on identity, TOTP key, PIN and sessions, and returns a new invitation link.
+    user_reset(name): POST "/v1/users/{name}/reset" -> UserInvitation,
+        "user reset" [Queues, No, No], Account + Essential, errors [404];
+    /// Sets an agent's hot desking PIN, and lifts its lockout.
+    user_pin(name): PUT "/v1/users/{name}/pin" body(AgentPin) -> AgentPin,
+        "user pin" [Queues, No, No], Account + Essential, errors [400, 404];
+    /// Ends all sessions of a user, and signs the agent out.
+    user_logout(name): POST "/v1/users/{name}/logout" -> _,
+        "user logout" [Queues, No, No], Account + Essential, errors [404];
+    /// Removes a user and all sessions. The agent is signed out, and stays in the site configuration.
+    user_remove(name): DELETE "/v1/users/{name}" -> _,
+        "user remove" [Queues, No, No], Account, errors [404];
+    /// Shows the user or token that made the request.
+    session_show(): GET "/v1/session" -> LoginSession,
+        "session show" [Yes, Yes, Yes], Account;
+    /// Returns the session cookie as a bearer token, with which a page fails over to other nodes' addresses.
+    session_token(): POST "/v1/session/token" -> SessionToken,
+        "session token" [Yes, Yes, Yes], Account + Essential, errors [400];
+    /// Changes the user's password, and ends the user's other sessions.
+    account_password(): PUT "/v1/session/password" body(PasswordChange) -> _,
+        "account password" [Yes, Yes, Yes], Account + Essential, errors [400];
+    /// Generates a TOTP key, which `PUT` then enables.
+    account_totp_key(): POST "/v1/session/totp" -> TotpKey,
+        "account totp" [Yes, Yes, Yes], Account + Essential, errors [400];
+    /// Enables or disables TOTP, and ends the user's other sessions.
+    account_totp(): PUT "/v1/session/totp" body(TotpChange) -> _,
+        "account totp" [Yes, Yes, Yes], Account + Essential, errors [400];
+    /// Sets the agent's own hot desking PIN.
+    account_pin(): PUT "/v1/session/pin" body(AgentPin) -> AgentPin,
+        "account pin" [No, No, Own], Account + Essential, errors [400];
+    /// Signs the agent out, ends the session and clears its cookie. An access token stays valid.
+    logout(): POST "/v1/logout" -> _,
+        "logout" [Yes, Yes, Yes], Account + Essential, errors [503];
+    /// Creates an access token. The secret is returned only once, in this response.
+    token_create(): POST "/v1/tokens" body(TokenWish) -> NewToken,
+        "token create" [ClientAdmin, No, No], Standard, errors [400, 404, 409];
+    /// Lists active access tokens, without their secrets.
+    token_list(): GET "/v1/tokens" -> [Token],
+        "token list" [ClientAdmin, No, No], Standard;
+    /// Revokes an access token by id or name.
+    token_revoke(id): DELETE "/v1/tokens/{id}" -> _,
+        "token revoke" [ClientAdmin, No, No], Standard, errors [404];
+    /// Rotates the admin token. Every node revokes the old token and writes the new one to its token file.
+    token_renew_admin(): POST "/v1/tokens/renew-admin" -> AdminToken,
+        "token renew-admin" [No, No, No], Standard + Essential, errors [503];
+    /// Lists audit log entries, newest first.
+    audit(): GET "/v1/audit" query(AuditQuery) -> [AuditEntry],
+        "audit" [No, No, No], Standard, errors [400];
+    /// List security findings in the site configuration and tokens.
+    audit_findings(): GET "/v1/audit/findings" -> [AuditFinding],
+        "audit findings" [No, No, No], Standard;
+    /// Logs in with a password. Returns a bearer token, or sets a cookie if `X-Requested-With: strowger` is sent.
+    login(): POST "/v1/login" body(LoginRequest) -> SessionToken,
+        "login" Public, Login, errors [401, 429];
+    /// Accepts an invitation with a new password, and logs in.
+    accept_invitation(): POST "/v1/login/invitation" body(AcceptInvitation) -> SessionToken,
+        "accept invitation" Public, Login, errors [400, 404];
+}
+
+/// Audit log filters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct AuditQuery {
+    /// Number of most recent entries. Default 100, maximum 1,000.
+    pub last: Option<usize>,
+    /// Only entries before this cursor.
+    pub before: Option<String>,
+    /// Start time, inclusive: RFC 3339, or a date in the tenant's time zone.
+    pub from: Option<String>,
+    /// End time, exclusive.
+    pub to: Option<String>,
+    /// Filter by token name or id.
+    pub by: Option<String>,
+}
+
+/// A risk in the configuration.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct AuditFinding {
+    /// The risk.
+    pub what: String,
+    /// The objects that have it.
+    pub about: Vec<String>,
+    /// How to remove it.
+    pub next: String,
+}

@@ -1,0 +1,175 @@
+//! Operations for statistics, reports and billing statements.
+
+use serde::Deserialize;
+use utoipa::{IntoParams, ToSchema};
+
+use crate::*;
+
+operations! {
+    /// Exports the queue calls that ended in a period, in Asterisk's `queue_log` format. Sign-ins and pauses are included for the last 24 hours.
+    queue_log(): GET "/v1/queue-log" query(LogPeriod) -> ("text/plain", "The log"),
+        "queue log" [Queues, Queues, No], Standard, errors [400];
+    /// Returns cumulative statistics since the cluster was created.
+    statistics_live(): GET "/v1/figures" query(StatisticsQuery) -> [Figures],
+        "figures" [Queues, Queues, No], Standard, errors [404];
+    /// Returns statistics for non-empty intervals, sorted by name and time. `by=whole` returns one row per name.
+    statistics_intervals(): GET "/v1/figures/intervals" query(IntervalQuery) -> [Figures],
+        "figures" [Queues, Queues, No], Standard, errors [400];
+    /// Exports interval statistics as a file.
+    statistics_export(): GET "/v1/figures/file" query(IntervalQuery, ExportQuery) -> ("", "The exported file"),
+        "figures" [Queues, Queues, No], Standard, errors [400];
+    /// Lists scheduled reports, each with the end of its last period and the node that generated it.
+    report_list(): GET "/v1/reports" -> [Report],
+        "report list" [All, All, No], Standard;
+    /// Exports a period's report as a self-contained HTML file with SVG charts.
+    report_html(): GET "/v1/reports/html" query(ReportQuery) -> ("text/html", "The report"),
+        "report html" [Queues, Queues, No], Untimed, errors [400, 404];
+    /// Shows a period's report in the browser.
+    report_page(): GET "/reports" query(ReportQuery) -> ("text/html"),
+        "report page" [Queues, Queues, No], Untimed + Unlisted;
+    /// Returns a client's billing statement for a month such as `2026-11`, or the current month (`now`).
+    statement_show(client, month): GET "/v1/clients/{client}/statements/{month}" query(StatementQuery) -> Statement,
+        "statement show" [Queues, Queues, No], Standard, errors [400, 404];
+    /// Exports a billing statement as a file.
+    statement_export(client, month):
+        GET "/v1/clients/{client}/statements/{month}/file" query(StatementQuery, StatementFileQuery) -> ("", "The exported file"),
+        "statement export" [Queues, Queues, No], Standard, errors [400, 404];
+}
+
+/// The period of the export.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct LogPeriod {
+    /// Start: `today` (the default), `yesterday`, a date or an RFC 3339 time.
+    pub from: Option<String>,
+    /// End, exclusive. Defaults to now.
+    pub to: Option<String>,
+}
+
+/// HTML report parameters. Empty values are ignored.
+#[derive(Debug, Default, Deserialize, IntoParams)]
+#[serde(default)]
+pub struct ReportQuery {
+    /// `today` (default), `yesterday`, `last-week`, `this-month`, `7d`, a date, a month, or a range `A..B`.
+    pub period: String,
+    /// First day, instead of `period`.
+    pub first: String,
+    /// Last day, inclusive. Defaults to today.
+    pub last: String,
+    /// Chart interval: `quarter`, `hour` or `day`. The default depends on the period.
+    pub by: String,
+    /// Only this queue.
+    pub queue: String,
+    /// Only this client.
+    pub client: String,
+    /// `en` or `zh`.
+    pub language: String,
+}
+
+/// Live statistics parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct StatisticsQuery {
+    /// Defaults to queues.
+    #[serde(default)]
+    pub of: Of,
+    /// Filter by queue or agent: id or name, or a prefix of either.
+    pub name: Option<String>,
+}
+
+/// Interval statistics parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct IntervalQuery {
+    /// Defaults to queues.
+    #[serde(default)]
+    pub of: Of,
+    /// Filter by queue or agent: id or name, or a prefix of either.
+    pub name: Option<String>,
+    /// Interval length. Defaults to 15 minutes.
+    #[serde(default)]
+    pub by: By,
+    /// Start at the interval containing this time: RFC 3339, a date in the tenant's time zone, or `today`.
+    pub from: Option<String>,
+    /// End time, exclusive.
+    pub to: Option<String>,
+}
+
+/// Export parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct ExportQuery {
+    /// `xlsx` (Excel, default) or `csv`.
+    pub format: Option<String>,
+}
+
+/// Response language.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct StatementQuery {
+    /// `en` or `zh`. Files default to the language of the configured country, other responses to English.
+    pub language: Option<String>,
+}
+
+/// Export parameters.
+#[derive(Debug, Deserialize, IntoParams)]
+pub struct StatementFileQuery {
+    /// `html` (printable, default) or `xlsx` (Excel).
+    pub format: Option<String>,
+    /// Includes internal costs. Such a file is not meant for the client.
+    pub costs: Option<bool>,
+}
+
+/// What statistics are grouped by.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Of {
+    /// Each queue.
+    #[default]
+    Queue,
+    /// Each agent.
+    Agent,
+    /// Each team.
+    Team,
+    /// Each client: the sum of its queues.
+    Client,
+    /// Each VIP tier with a wait target. A call is counted when its wait ends.
+    Tier,
+    /// Each tenant.
+    Tenant,
+    /// Each IVR menu or flow in which calls start.
+    Ivr,
+    /// Each digital channel of each queue, named like `chat:sales`.
+    Channel,
+    /// Each digital channel of each agent, named like `chat:amy`.
+    AgentChannel,
+}
+
+impl Of {
+    /// Its name in the interface.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Queue => "queue",
+            Self::Agent => "agent",
+            Self::Team => "team",
+            Self::Client => "client",
+            Self::Tier => "tier",
+            Self::Ivr => "ivr",
+            Self::Channel => "channel",
+            Self::AgentChannel => "agent_channel",
+            Self::Tenant => "tenant",
+        }
+    }
+}
+
+/// Interval length.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum By {
+    /// 15 minutes.
+    #[default]
+    Quarter,
+    /// An hour.
+    Hour,
+    /// A day in the tenant's time zone.
+    Day,
+    /// A month in the tenant's time zone.
+    Month,
+    /// The entire requested range as one interval, starting on a 15-minute boundary.
+    Whole,
+}

@@ -1,0 +1,38 @@
+//! Operations for targets and IVR canaries.
+
+use serde::Deserialize;
+use utoipa::IntoParams;
+
+use crate::*;
+
+operations! {
+    /// List targets with their status.
+    target_list(): GET "/v1/targets" -> [KpiTarget],
+        "target list" [House, House, No], Standard;
+    /// Show one target.
+    target_show(name): GET "/v1/targets/{name}" -> KpiTarget,
+        "target show" [House, House, No], Standard, errors [404];
+    /// List a target's daily results, oldest first.
+    target_history(name): GET "/v1/targets/{name}/days" query(TargetHistoryQuery) -> [TargetDay],
+        "target history" [House, House, No], Standard, errors [400, 404];
+    /// List IVR canaries. Empty for a token that is limited to queues.
+    canary_list(): GET "/v1/canaries" -> [Canary],
+        "canary list" [House, House, No], Standard;
+    /// Show one canary.
+    canary_show(name): GET "/v1/canaries/{name}" -> Canary,
+        "canary show" [All, All, No], Standard, errors [404];
+    /// Route all new calls to a canary's baseline.
+    canary_rollback(name): POST "/v1/canaries/{name}/rollback" -> Canary,
+        "canary rollback" [All, No, No], Standard, errors [404];
+    /// Start a canary again with empty samples.
+    canary_restart(name): POST "/v1/canaries/{name}/restart" -> Canary,
+        "canary restart" [All, No, No], Standard, errors [404];
+}
+
+/// The period of a target's history.
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct TargetHistoryQuery {
+    /// As for reports, such as `last-week` or `2026-11`; `14d` by default.
+    pub period: Option<String>,
+}

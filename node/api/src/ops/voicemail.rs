@@ -1,0 +1,25 @@
+//! Operations for voicemail.
+
+use super::PlayAt;
+use crate::*;
+
+operations! {
+    /// Lists the voicemail boxes that the token can access.
+    mailbox_list(): GET "/v1/mailboxes" -> [Mailbox],
+        "mailbox list" [Queues, No, Own], Standard;
+    /// Lists the messages in a voicemail box, oldest first.
+    mailbox_show(name): GET "/v1/mailboxes/{name}" -> [Message],
+        "mailbox show" [Queues, No, Own], Standard, errors [404];
+    /// Downloads a voicemail as WAV and marks it as heard.
+    mailbox_export(id): GET "/v1/messages/{id}/sound" -> ("audio/wav"),
+        "mailbox export" [Queues, No, Own], Standard, errors [404, 503];
+    /// Calls a phone and plays a voicemail. DTMF 4 rewinds and 6 skips ahead by ten seconds.
+    mailbox_play(id): POST "/v1/messages/{id}/play" body(PlayAt) -> _,
+        "mailbox play" [Queues, No, Own], Standard, errors [404, 409, 503];
+    /// Forwards a voicemail to another voicemail box.
+    mailbox_forward(id): POST "/v1/messages/{id}/forward" body(ForwardMessage) -> _,
+        "mailbox forward" [Queues, No, Own], Standard, errors [404, 409, 503];
+    /// Deletes a voicemail or a recorded personal greeting.
+    mailbox_delete(id): DELETE "/v1/messages/{id}" -> _,
+        "mailbox delete" [Queues, No, Own], Standard, errors [404, 503];
+}

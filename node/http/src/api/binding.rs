@@ -1,0 +1,97 @@
+//! Binds handlers to their declarations in [`strowger_api::ops`]. A handler compiles only if it extracts the declared
+//! path parameters, queries and body, in this order, and returns the declared type or a raw `Response`.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{ConnectInfo, Path, Query, Request, State};
+use axum::http::{HeaderMap, Method, Uri};
+use axum::response::Response;
+use axum::routing::{MethodFilter, MethodRouter};
+use strowger_api::ops::{FileBody, Operation};
+use strowger_service::NodeContext;
+use strowger_service::error::Body;
+
+pub type Route = (&'static Operation, MethodRouter<Arc<NodeContext>>);
+
+/// Defines a domain's `routes()`. `as unchecked` is for handlers with an opaque response or their own body parser.
+macro_rules! routes {
+    ($($id:ident => $handler:path $(as $unchecked:ident)?,)+) => {
+        pub(super) fn routes() -> Vec<super::binding::Route> {
+            vec![$({
+                routes!(@check $id $handler, $($unchecked)?);
+                let operation = strowger_api::ops::$id::OPERATION;
+                (operation, axum::routing::on(super::binding::method_filter(operation), $handler))
+            }),+]
+        }
+    };
+    (@check $id:ident $handler:path, unchecked) => {};
+    (@check $id:ident $handler:path,) => {
+        const _: () = super::binding::check::<strowger_api::ops::$id::Inputs, strowger_api::ops::$id::Output, _>(&$handler);
+    };
+}
+
+pub fn method_filter(operation: &Operation) -> MethodFilter {
+    let method = operation.method.parse::<Method>().ok();
+    method
+        .and_then(|method| method.try_into().ok())
+        .expect("operations declare standard methods")
+}
+
+pub const fn check<I, O, Args>(_: &impl Signature<Args, Inputs = I, Output: Responds<O>>) {}
+
+/// The declared inputs that a handler extracts, and what it returns.
+pub trait Signature<Args> {
+    type Inputs;
+    type Output;
+}
+
+macro_rules! signatures {
+    (@inputs) => { () };
+    (@inputs $first:ident $($rest:ident)*) => { <$first as Extracts>::Before<signatures!(@inputs $($rest)*)> };
+    ($(($($arg:ident)*))+) => {$(
+        impl<H: Fn($($arg),*) -> R, R: Future, $($arg: Extracts),*> Signature<($($arg,)*)> for H {
+            type Inputs = signatures!(@inputs $($arg)*);
+            type Output = R::Output;
+        }
+    )+};
+}
+
+signatures! { () (A) (A B) (A B C) (A B C D) (A B C D E) }
+
+/// An extractor, which prepends the declared inputs that it reads to those of the following arguments.
+pub trait Extracts {
+    type Before<Rest>;
+}
+
+macro_rules! extractors {
+    ($([$($generic:ident),*] $extractor:ty => $inputs:ty,)+) => {$(
+        impl<$($generic),*> Extracts for $extractor {
+            type Before<Rest> = $inputs;
+        }
+    )+};
+}
+
+extractors! {
+    [] Path<String> => (String, Rest),
+    [A, B] Path<(A, B)> => (A, (B, Rest)),
+    [T] Query<T> => (T, Rest),
+    [T] Body<T> => (T, Rest),
+    [T] Json<T> => (T, Rest),
+    [] axum::body::Body => (FileBody, Rest),
+    [T] State<T> => Rest,
+    [T] ConnectInfo<T> => Rest,
+    [] HeaderMap => Rest,
+    [] axum::extract::WebSocketUpgrade => Rest,
+    [] Uri => Rest,
+    [] Request => Rest,
+}
+
+/// A return type whose successful response is a `T`.
+pub trait Responds<T> {}
+
+impl<T> Responds<T> for Json<T> {}
+impl<T, Parts> Responds<T> for (Parts, Json<T>) {}
+impl<T, R: Responds<T>, E> Responds<T> for Result<R, E> {}
+impl<T> Responds<T> for Response {}
+impl Responds<FileBody> for String {}

@@ -1,0 +1,111 @@
+//! Assembles the declared operations, with the middleware of their classes, and the pages and gateways.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::DefaultBodyLimit;
+use axum::middleware;
+use axum::routing::get;
+use strowger_api::ops::{self, Access, Class};
+use strowger_core::limits::BODY_BYTES;
+use strowger_service::{NodeContext, error};
+
+use super::binding::Route;
+use super::{
+    acd, auth, availability, call, cluster, commands, conversation, crm, demo, desktop, fax, ivr,
+    operations, outbound, pages, pbx, quality, recording, security, site, statistics, targets,
+    training, transcript, trunk, voicemail,
+};
+use crate::limits;
+
+/// # Panics
+/// If an operation has no handler, or its class contradicts its access. Every API test would show it.
+fn routes() -> Vec<Route> {
+    let routes = [
+        acd::routes(),
+        call::routes(),
+        cluster::routes(),
+        commands::routes(),
+        conversation::routes(),
+        crm::routes(),
+        demo::routes(),
+        desktop::routes(),
+        fax::routes(),
+        ivr::routes(),
+        operations::routes(),
+        outbound::routes(),
+        pbx::routes(),
+        quality::routes(),
+        recording::routes(),
+        security::routes(),
+        site::routes(),
+        statistics::routes(),
+        targets::routes(),
+        training::routes(),
+        transcript::routes(),
+        trunk::routes(),
+        voicemail::routes(),
+    ]
+    .concat();
+    for declared in ops::all() {
+        let key = (declared.method, declared.path);
+        let is_bound = routes.iter().any(|(one, _)| (one.method, one.path) == key);
+        assert!(is_bound, "{key:?} has no handler");
+        let is_public = matches!(declared.class, Class::Login | Class::Probe);
+        assert_eq!(is_public, declared.access == Access::Public, "{key:?}");
+    }
+    routes
+}
+
+pub(super) fn router(context: Arc<NodeContext>) -> Router {
+    let routes = routes();
+    let of = |class| {
+        let routes = routes.iter().filter(|(one, _)| one.class == class);
+        routes.fold(Router::new(), |router, (one, handler)| {
+            router.route(one.path, handler.clone())
+        })
+    };
+    let limit = DefaultBodyLimit::max;
+    let closed = of(Class::Account)
+        .route_layer(middleware::map_response(security::login::private))
+        .merge(of(Class::Standard))
+        .layer(limit(limits::BODY_BYTES_MAX))
+        // JSON may escape a byte as six.
+        .merge(of(Class::Message).layer(limit(8 * BODY_BYTES)))
+        .merge(of(Class::Import).layer(limit(limits::IMPORT_BYTES_MAX)))
+        .merge(of(Class::Upload).layer(limit(limits::UPLOAD_BYTES_MAX)))
+        .layer(middleware::from_fn_with_state(
+            Arc::clone(&context),
+            cluster::host_checks::with_room,
+        ))
+        .layer(middleware::from_fn(error::timed))
+        .merge(of(Class::Untimed))
+        .layer(middleware::map_response(error::as_json))
+        .layer(middleware::from_fn_with_state(
+            Arc::clone(&context),
+            auth::admit,
+        ));
+    of(Class::Probe)
+        // The path itself is the secret.
+        .route("/listen/{pass}", get(recording::open))
+        .merge(conversation::connectors::public_routes())
+        // Files without data.
+        .route("/agent", get(pages::agent))
+        .route("/wall", get(pages::wall))
+        .route("/review", get(pages::review))
+        .route("/review/", get(pages::review))
+        .route("/review/{id}", get(pages::review))
+        .route("/page/{*name}", get(pages::part))
+        .merge(conversation::chat::routes())
+        .merge(conversation::sms::public_routes())
+        .merge(security::login::public_routes(of(Class::Login)))
+        .merge(closed)
+        .fallback(error::no_such_path)
+        .method_not_allowed_fallback(error::no_such_method)
+        .layer(middleware::from_fn_with_state(
+            Arc::clone(&context),
+            availability::gate,
+        ))
+        .layer(middleware::from_fn(pages::answer_pages))
+        .with_state(context)
+}
