@@ -1,9 +1,8 @@
 //! ID token validation (OpenID Connect Core §3.1.3.7).
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey};
 use serde_json::Value;
+
+use super::jws::verified_claims;
 
 /// Tolerated clock offset of the provider.
 const LEEWAY_S: f64 = 60.0;
@@ -58,49 +57,10 @@ pub(super) fn subject(
     }
 }
 
-fn verified_claims(token: &str, jwks: &Value) -> Option<Value> {
-    let json = |part: &str| serde_json::from_slice::<Value>(&decode(part)?).ok();
-    let (message, proof) = token.rsplit_once('.')?;
-    let (header, claims) = message.split_once('.')?;
-    let (header, proof) = (json(header)?, decode(proof)?);
-    let algorithm = header["alg"].as_str()?;
-    let mut keys = jwks["keys"]
-        .as_array()?
-        .iter()
-        .filter(|key| key["use"] != "enc");
-    keys.find_map(|key| verify(algorithm, key, message.as_bytes(), &proof))?;
-    json(claims)
-}
-
-fn verify(algorithm: &str, key: &Value, message: &[u8], proof: &[u8]) -> Option<()> {
-    let part = |name: &str| decode(key[name].as_str()?);
-    let padding = match algorithm {
-        "RS256" => &signature::RSA_PKCS1_2048_8192_SHA256,
-        "PS256" => &signature::RSA_PSS_2048_8192_SHA256,
-        "ES256" => {
-            let point = [vec![4], part("x")?, part("y")?].concat();
-            return UnparsedPublicKey::new(&signature::ECDSA_P256_SHA256_FIXED, point)
-                .verify(message, proof)
-                .ok();
-        }
-        _ => return None,
-    };
-    // Some providers prefix the modulus with a zero byte (RFC 7518 §6.3.1.1).
-    let n: Vec<u8> = part("n")?
-        .into_iter()
-        .skip_while(|byte| *byte == 0)
-        .collect();
-    RsaPublicKeyComponents { n, e: part("e")? }
-        .verify(padding, message, proof)
-        .ok()
-}
-
-fn decode(text: &str) -> Option<Vec<u8>> {
-    URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()
-}
-
 #[cfg(test)]
 mod tests {
+    use base64::Engine;
+    use base64::engine::general_purpose::URL_SAFE_NO_PAD;
     use ring::rand::SystemRandom;
     use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as ES256, EcdsaKeyPair, KeyPair};
     use serde_json::json;
@@ -113,7 +73,7 @@ mod tests {
         let key = EcdsaKeyPair::generate_pkcs8(&ES256, &random).expect("a key");
         let key = EcdsaKeyPair::from_pkcs8(&ES256, key.as_ref(), &random).expect("a key");
         let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
-        let message = [&json!({"alg": algorithm}), claims]
+        let message = [&json!({"alg": algorithm, "ver": 2}), claims]
             .map(|part| encode(part.to_string().as_bytes()))
             .join(".");
         let proof = key.sign(&random, message.as_bytes()).expect("a signature");
@@ -135,7 +95,9 @@ mod tests {
         let check = |(token, jwks): (String, Value)| subject(&token, &jwks, &expected);
         let valid = json!({"iss": "idp", "aud": ["pbx"], "nonce": "n", "exp": 1_100, "sub": "u1"});
         assert_eq!(check(signed("ES256", &valid)), Ok("u1".to_owned()));
-        assert!(check(signed("none", &valid)).is_err());
+        for algorithm in ["none", "HS256", "RS256", "ES384"] {
+            assert!(check(signed(algorithm, &valid)).is_err(), "{algorithm}");
+        }
         assert!(check((signed("ES256", &valid).0, signed("ES256", &valid).1)).is_err());
         let wrong = json!({"iss": "x", "aud": "x", "azp": "x", "nonce": null, "exp": 900, "nbf": 1_090, "sub": ""});
         for (claim, value) in wrong.as_object().expect("an object") {

@@ -2,6 +2,7 @@
 
 pub mod credentials;
 mod id_token;
+mod jws;
 pub mod oidc;
 mod throttle;
 
