@@ -195,23 +195,26 @@ struct Found {
 impl Found {
     fn search(rows: &dyn RowsRead, subject: &Subject) -> Self {
         let traces = Traces::new(&subject.tenant, &subject.site, &subject.person);
-        let speaks = |table: Table, value: &[u8]| match traces.of(rows, table, value) {
-            Trace::Stays => false,
-            // Somebody has written the number into a note about another call.
-            Trace::Becomes(erased) if table == Table::Cdr => {
-                decode_row::<CdrRow>(&erased).is_some_and(|row| row.is_erased)
-            }
-            // The case or task of somebody else.
-            Trace::Becomes(_) if matches!(table, Table::Case | Table::Task) => false,
-            Trace::Becomes(_) | Trace::Goes => true,
-        };
+        let speaks =
+            |table: Table, key: &[u8], value: &[u8]| match traces.of(rows, table, key, value) {
+                Trace::Stays => false,
+                // Somebody has written the number into a note about another call.
+                Trace::Becomes(erased) if table == Table::Cdr => {
+                    decode_row::<CdrRow>(&erased).is_some_and(|row| row.is_erased)
+                }
+                // The case or task of somebody else.
+                Trace::Becomes(_) if matches!(table, Table::Case | Table::Task) => false,
+                Trace::Becomes(_) | Trace::Goes => true,
+            };
         let search = |table: Table| {
             let (mut found, mut after) = (Vec::new(), None::<Vec<u8>>);
             while found.len() < limits::PERSON_ROWS_MAX {
                 let page = rows.scan(table, &[], after.as_deref(), limits::ERASURE_PAGE);
                 let Some((end, _)) = page.last() else { break };
                 after = Some(end.clone());
-                let speaking = page.into_iter().filter(|(_, value)| speaks(table, value));
+                let speaking = page
+                    .into_iter()
+                    .filter(|(key, value)| speaks(table, key, value));
                 found.extend(speaking.map(|(key, _)| key));
             }
             found

@@ -114,7 +114,7 @@ async fn propose(
 /// Searches on behind the last row that was searched, until enough rows are found or the time is over. Returns the
 /// rows, and the last one that was searched: `None` when all were.
 pub fn search(
-    rows: &(impl RowsRead + ?Sized),
+    rows: &dyn RowsRead,
     site: &Site,
     row: &ErasureRow,
     patience: Duration,
@@ -139,7 +139,7 @@ pub fn search(
             let page = rows.scan(*table, &[], after.as_deref(), limits::ERASURE_PAGE);
             let Some((end, _)) = page.last() else { break };
             for (key, value) in &page {
-                if traces.of(rows, *table, value) != Trace::Stays {
+                if traces.of(rows, *table, key, value) != Trace::Stays {
                     found.push(FoundRow::new(*table, key.clone()));
                 }
                 if found.len() >= ERASED_AT_ONCE {

@@ -30,6 +30,11 @@ pub struct ShiftEntry {
 }
 
 impl ShiftRow {
+    /// One day more than the retention period, which covers night shifts and time zones.
+    pub(crate) fn first_retained_day(cutoff: TimeMs) -> u64 {
+        (cutoff.0 / crate::limits::DAY_MS).saturating_sub(1)
+    }
+
     /// The prefix of a day's keys. The day comes first, so that retention finds the oldest rows.
     pub fn prefix(tenant: &TenantId, day: u32) -> Vec<u8> {
         let mut key = day.to_be_bytes().to_vec();

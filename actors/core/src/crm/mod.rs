@@ -26,6 +26,7 @@ pub mod journal;
 pub mod keys;
 pub mod lead;
 pub mod merge;
+pub mod ownership;
 pub mod person;
 pub mod personal_data;
 pub mod record;

@@ -1,29 +1,32 @@
-//! Where the exchange has something of a person outside, and what becomes of it when the person is erased.
+//! What an erasure does with each kind of row. The table declarations choose among these rules.
 //!
-//! Invariant: [`holds`] names every table, so that nobody can add one and forget the people in it. Finding and
-//! erasing are one function ([`Traces::of`]): a row in which nothing is left is one that it lets stay.
+//! Finding and erasing are one function ([`Traces::of`]): a row in which nothing is left is one that it lets stay.
 
 use super::case::{Case, CaseContent};
 use super::journal::{ImportedChange, JournalEntry, SpareReason};
 use super::person::{Person, is_written, without_numbers, without_word};
 use super::{Owed, Version, Versioned};
 use crate::acd::abandoned::is_same_number;
+use crate::acd::agent::AgentRow;
+use crate::call::LegRole;
 use crate::call::cdr::{CdrRow, record_of};
-use crate::call::{LegRole, LegRow};
-use crate::conversation::ConversationRow;
-use crate::conversation::read::{emails, is_with};
-use crate::crm::customer::read_customer;
+use crate::conversation::read::emails;
 use crate::encoding::{decode_row, encode_row, retold};
 use crate::ids::{CustomerId, Extension, TenantId};
 use crate::number::E164;
 use crate::operations::dead_letter::{DeadLetterRow, Delivery};
 use crate::operations::event::{EventRow, Value};
-use crate::outbound::recipient::EMAIL;
+use crate::outbound::campaign::CampaignRow;
 use crate::outbound::task::Task;
 use crate::ports::{RowsRead, Table};
 use crate::recording::RecordingRow;
 use crate::security::access::AuditRow;
+use crate::security::spending::SpendingRow;
 use crate::site::Site;
+use crate::tables::acd::TASK;
+use crate::tables::calls::{CDR, RECORDING};
+use crate::tables::crm::CASE;
+use crate::tables::{self, AnyTable, Context};
 
 /// Digits at the end of a number by which rows are told apart that surely do not have it.
 const LAST_DIGITS: usize = 7;
@@ -35,129 +38,11 @@ const NAMES: [&str; 8] = [
     "tenant", "id", "kind", "customer", "client", "owner", "agent", "queue",
 ];
 
-/// How a table has something of people outside.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Holds {
-    /// It has nothing: figures, machines, the people of the house and their phones.
-    Nothing,
-    /// Settings, as the company itself has written them. They stay until the company changes them.
-    Settings,
-    /// The wish of people not to be called. It holds on, or campaigns would call them again.
-    Wishes,
-    /// Rows in the memory of the nodes. `State::forget_in_memory` erases them.
-    Memory,
-    /// Rows that belong to a customer, or lead to one. They go with the customer, by `State::delete_customer`, or with
-    /// the case, task or conversation to which they lead.
-    WithCustomer,
-    /// Rows on the disk that may speak of anybody. [`Traces::of`] says what becomes of each.
-    Texts,
-}
-
-/// How a table has something of people outside. A new table needs its place here; if its rows speak of people, see
-/// that they are also in the file that a person gets (`node/duties/src/rights`).
-pub fn holds(table: Table) -> Holds {
-    match table {
-        Table::Meta
-        | Table::Node
-        | Table::Address
-        | Table::Registration
-        | Table::Queue
-        | Table::Figure
-        | Table::Blob
-        | Table::Secret
-        | Table::Trunk
-        | Table::Account
-        | Table::Usage
-        | Table::Ban
-        | Table::Failing
-        | Table::Hours
-        | Table::Token
-        | Table::User
-        | Table::Phone
-        | Table::Subscription
-        | Table::Progress
-        | Table::Target
-        | Table::Canary
-        | Table::CdrByCall
-        | Table::Interval
-        | Table::IntervalOutcome
-        | Table::Statement
-        | Table::QualityScore
-        | Table::SamplingQuota
-        | Table::ClientStorage
-        | Table::CaseSum
-        | Table::Compliance
-        | Table::Shift
-        | Table::Explanation
-        | Table::Faq
-        | Table::FaxMail
-        | Table::TranscriptQueue
-        | Table::Training
-        | Table::WebCallback
-        | Table::Erased
-        | Table::Quarantine
-        | Table::Alarm
-        | Table::Acknowledgement
-        | Table::Tombstone => Holds::Nothing,
-        Table::Site | Table::Blocklist | Table::Outage | Table::Forwarding | Table::Removed => {
-            Holds::Settings
-        }
-        Table::OptOut => Holds::Wishes,
-        Table::Call
-        | Table::Conversation
-        | Table::SmsParts
-        | Table::Agent
-        | Table::Timer
-        | Table::Reply
-        | Table::Spending
-        | Table::Bill
-        | Table::Unreached
-        | Table::Leftover
-        | Table::Place
-        | Table::Callback
-        | Table::Message
-        | Table::Campaign
-        | Table::Erasure
-        | Table::DeadLetter => Holds::Memory,
-        Table::CustomerByNumber
-        | Table::CustomerByName
-        | Table::RecordByCustomer
-        | Table::HistoryByAge
-        | Table::CustomerBySegment
-        | Table::CaseIndex
-        | Table::ReviewIndex
-        | Table::ConversationIndex
-        | Table::Attachment
-        | Table::AttachmentChunk
-        | Table::TaskIndex
-        | Table::Merged
-        | Table::Contact => Holds::WithCustomer,
-        Table::Cdr
-        | Table::Recording
-        | Table::Owed
-        | Table::Transcript
-        | Table::Customer
-        | Table::Record
-        | Table::Interaction
-        | Table::ClosedConversation
-        | Table::ConversationMessage
-        | Table::ConversationDraft
-        | Table::History
-        | Table::Case
-        | Table::Task
-        | Table::Standing
-        | Table::Review
-        | Table::CustomerImport
-        | Table::Audit
-        | Table::Event => Holds::Texts,
-    }
-}
-
 /// The tables that are searched for a person, in this order: first the records of calls, since others follow from
 /// them, and last the events, among which are those of the search itself.
 pub fn searched() -> Vec<Table> {
-    let mut tables: Vec<Table> = Table::ALL.into_iter().collect();
-    tables.retain(|table| holds(*table) == Holds::Texts);
+    let searched = tables::all().filter(|declared| declared.is_searched());
+    let mut tables: Vec<Table> = searched.map(|declared| declared.table()).collect();
     tables.sort_by_key(|table| match table {
         Table::Cdr => 0,
         Table::Event => 2,
@@ -193,9 +78,9 @@ fn in_words(value: &[u8], change: impl Fn(&str) -> Option<String>) -> Option<Vec
 
 /// Looks for a person in rows.
 pub struct Traces<'a> {
-    tenant: &'a TenantId,
+    pub(super) tenant: &'a TenantId,
     site: &'a Site,
-    person: &'a Person,
+    pub(super) person: &'a Person,
     /// The numbers that only the person has.
     own: Vec<String>,
     /// All numbers of the person.
@@ -234,45 +119,87 @@ impl<'a> Traces<'a> {
         }
     }
 
-    /// The fate of a row of a table that [`Holds::Texts`].
-    pub fn of(&self, rows: &(impl RowsRead + ?Sized), table: Table, value: &[u8]) -> Trace {
-        match table {
-            Table::Cdr => self.in_record(rows, value),
-            Table::Recording => self.in_recording(rows, value),
-            Table::Owed => {
-                let record = decode_row::<Owed>(value).and_then(|row| record_of(rows, row.call));
-                match record {
-                    Some(record) if record.is_erased => Trace::Goes,
-                    _ => Trace::Stays,
-                }
-            }
-            Table::ClosedConversation
-                if decode_row::<ConversationRow>(value).is_some_and(|row| {
-                    row.tenant == *self.tenant && is_with(rows, &row, self.person)
-                }) =>
-            {
-                Trace::Goes
-            }
-            Table::Transcript => self.in_transcript(rows, value),
-            Table::Case => self.in_case(value),
-            Table::Task => self.in_task(value),
-            Table::History => self.in_version(value),
-            // Sorting all customers goes on behind the last one. Without that one it begins anew.
-            Table::Standing => {
-                in_words(value, |text| self.is_customer(text).then(String::new)).into()
-            }
-            Table::Event => self.in_event(value),
-            Table::Audit => self.in_audit(value),
-            Table::CustomerImport => match crate::encoding::decode(value).ok() {
-                Some(entry) => self.in_journal(rows, entry),
-                // The reason why a line was refused may quote it.
-                None => in_words(value, |text| self.without_name(text, self.without(text))).into(),
-            },
-            _ => in_words(value, |text| self.without(text)).into(),
+    /// What the erasure does with a stored row.
+    pub fn of(&self, rows: &dyn RowsRead, table: Table, key: &[u8], value: &[u8]) -> Trace {
+        tables::declaration(table).trace(self, &self.context(rows, key), value)
+    }
+
+    /// The context of the row at `key`.
+    pub fn context<'c>(&'c self, rows: &'c dyn RowsRead, key: &'c [u8]) -> Context<'c> {
+        Context {
+            site: self.site,
+            rows,
+            key,
         }
     }
 
-    fn has(&self, number: &str) -> bool {
+    /// False for a CDR that is certainly not the person's, which saves decoding millions.
+    pub(crate) fn may_own(&self, table: Table, value: &[u8]) -> bool {
+        let occurs = |part: &Vec<u8>| {
+            value
+                .windows(part.len())
+                .any(|place| place == part.as_slice())
+        };
+        table != Table::Cdr || self.parts.iter().any(occurs)
+    }
+
+    pub(crate) fn in_write_back(&self, at: &Context<'_>, value: &[u8]) -> Trace {
+        match decode_row::<Owed>(value).and_then(|row| record_of(at.rows, row.call)) {
+            Some(record) if record.is_erased => Trace::Goes,
+            _ => Trace::Stays,
+        }
+    }
+
+    /// A segmentation run resumes after its last customer. Without that one it restarts.
+    pub(crate) fn in_standing(&self, value: &[u8]) -> Trace {
+        in_words(value, |text| self.is_customer(text).then(String::new)).into()
+    }
+
+    /// So does a campaign's list rule, which lists nobody twice.
+    pub(crate) fn in_campaign(&self, row: &CampaignRow) -> Option<CampaignRow> {
+        let mut row = row.clone();
+        let is_changed = self.take_out_customer(&mut row.round.as_mut()?.after);
+        (is_changed && row.tenant == *self.tenant).then_some(row)
+    }
+
+    pub(crate) fn in_import(&self, at: &Context<'_>, value: &[u8]) -> Trace {
+        match crate::encoding::decode(value).ok() {
+            Some(entry) => self.in_journal(at.rows, entry),
+            // The reason why a line was rejected may quote it.
+            None => in_words(value, |text| self.without_name(text, self.without(text))).into(),
+        }
+    }
+
+    pub(crate) fn in_agent(&self, row: &AgentRow) -> Option<AgentRow> {
+        let (person, mut work) = (self.person, row.workplace.clone());
+        // The agent may still choose an outcome for the call.
+        if let Some(last) = &mut work.last
+            && (person.is_customer(last.customer.as_ref()) || person.has(&last.number))
+        {
+            (last.number, last.name) = (String::new(), String::new());
+            (last.customer, last.task) = (None, None);
+        }
+        if let Some(help) = work
+            .help
+            .as_mut()
+            .filter(|help| person.is_named_in(&help.text))
+        {
+            help.text.clear();
+        }
+        work.messages.retain(|memo| !person.is_named_in(&memo.text));
+        (row.tenant == *self.tenant && work != row.workplace).then(|| AgentRow {
+            workplace: work,
+            ..row.clone()
+        })
+    }
+
+    pub(crate) fn in_spending(&self, row: &SpendingRow) -> Option<SpendingRow> {
+        let mut erased = row.clone();
+        erased.hits.retain(|hit| !self.person.has(&hit.to));
+        (row.tenant == *self.tenant && erased.hits.len() < row.hits.len()).then_some(erased)
+    }
+
+    pub(super) fn has(&self, number: &str) -> bool {
         self.own.iter().any(|own| is_same_number(own, number))
     }
 
@@ -297,13 +224,11 @@ impl<'a> Traces<'a> {
     }
 
     /// The record of a call: it stays for the sums, as one with nobody.
-    fn in_record(&self, rows: &(impl RowsRead + ?Sized), value: &[u8]) -> Trace {
-        let may_be = self.parts.iter().any(|part| {
-            let mut places = value.windows(part.len());
-            places.any(|place| place == part.as_slice())
-        });
-        let row = may_be.then(|| decode_row::<CdrRow>(value)).flatten();
-        let row = row.filter(|row| self.is_about(rows, row));
+    pub(crate) fn in_record(&self, at: &Context<'_>, value: &[u8]) -> Trace {
+        let row = CDR
+            .belongs_to(self, at, value)
+            .then(|| decode_row::<CdrRow>(value))
+            .flatten();
         let Some(mut row) = row else {
             // Somebody may have written the number into a note about another call.
             return in_words(value, |text| self.without(text)).into();
@@ -312,27 +237,6 @@ impl<'a> Traces<'a> {
         let erased = encode_row(&row);
         let rest = retold(&erased, |_, text| self.without(text));
         Trace::Becomes(rest.unwrap_or(erased))
-    }
-
-    /// True for a call with the person. One with another customer is not, whatever the number is.
-    fn is_about(&self, rows: &(impl RowsRead + ?Sized), row: &CdrRow) -> bool {
-        if row.tenant != *self.tenant {
-            return false;
-        }
-        let is_others = |id: &CustomerId| read_customer(rows, self.tenant, id).is_some();
-        match &row.customer {
-            Some(id) if self.is_customer(id.as_str()) => return true,
-            Some(id) if is_others(id) => return false,
-            _ => {}
-        }
-        let is_called = |leg: &LegRow| match &leg.role {
-            LegRole::Trunk(_, number) => self.has(number),
-            LegRole::Caller
-            | LegRole::Extension(_)
-            | LegRole::Agent(_)
-            | LegRole::Supervisor(_) => false,
-        };
-        self.has(row.outside()) || row.legs.iter().any(is_called)
     }
 
     fn take_out(&self, row: &mut CdrRow) {
@@ -407,16 +311,11 @@ impl<'a> Traces<'a> {
     }
 
     /// A case that waits for the person goes. Others may have the number as the one to be called back.
-    fn in_case(&self, value: &[u8]) -> Trace {
+    pub(crate) fn in_case(&self, at: &Context<'_>, value: &[u8]) -> Trace {
         let Some(mut row) = decode_row::<Case>(value) else {
             return Trace::Stays;
         };
-        let content = &row.content;
-        let is_theirs = match &content.customer {
-            Some(id) => self.is_customer(id.as_str()),
-            None => content.number.is_some_and(|one| self.has_number(one)),
-        };
-        if is_theirs && row.tenant == *self.tenant {
+        if CASE.is_owned_by(self, at, &row) {
             return Trace::Goes;
         }
         let is_changed = self.take_out_of_case(&mut row.content);
@@ -424,20 +323,11 @@ impl<'a> Traces<'a> {
     }
 
     /// A task goes if it is to call the person. Somebody else may have been called at the number before.
-    fn in_task(&self, value: &[u8]) -> Trace {
+    pub(crate) fn in_task(&self, at: &Context<'_>, value: &[u8]) -> Trace {
         let Some(mut row) = decode_row::<Task>(value) else {
             return Trace::Stays;
         };
-        let customer = row.customer.as_ref().map_or("", CustomerId::as_str);
-        // Another customer may share the address.
-        let has_address = row.customer.is_none()
-            && row
-                .data
-                .values
-                .get(EMAIL)
-                .is_some_and(|address| self.person.emails.contains(address));
-        let is_theirs = self.is_customer(customer) || self.has_number(row.number) || has_address;
-        if is_theirs && row.tenant == *self.tenant {
+        if TASK.is_owned_by(self, at, &row) {
             return Trace::Goes;
         }
         let attempts = row.attempts.len();
@@ -478,7 +368,7 @@ impl<'a> Traces<'a> {
     }
 
     /// Former versions of things that belong to others now.
-    fn in_version(&self, value: &[u8]) -> Trace {
+    pub(crate) fn in_version(&self, value: &[u8]) -> Trace {
         let Some(mut row) = decode_row::<Version>(value) else {
             return Trace::Stays;
         };
@@ -508,7 +398,7 @@ impl<'a> Traces<'a> {
 
     /// The fate of a row whose texts may have a number of the person. `changed` is the row without other traces, if it
     /// had some.
-    fn without_texts(&self, value: &[u8], changed: Option<Vec<u8>>) -> Trace {
+    pub(crate) fn without_texts(&self, value: &[u8], changed: Option<Vec<u8>>) -> Trace {
         let present = changed.as_deref().unwrap_or(value);
         in_words(present, |text| self.without(text))
             .or(changed)
@@ -528,24 +418,17 @@ impl<'a> Traces<'a> {
 
     /// A recording goes with its call, unless somebody has to keep it. That may be words that the caller has spoken for
     /// a flow.
-    fn in_recording(&self, rows: &(impl RowsRead + ?Sized), value: &[u8]) -> Trace {
+    pub(crate) fn in_recording(&self, at: &Context<'_>, value: &[u8]) -> Trace {
         let Some(row) = decode_row::<RecordingRow>(value) else {
             return Trace::Stays;
         };
         if row.is_held || row.ended_at.is_none() {
             return Trace::Stays;
         }
-        let is_theirs = match record_of(rows, row.call) {
+        let is_theirs = match record_of(at.rows, row.call) {
             Some(record) => record.is_erased,
             // The record was deleted by its age.
-            None => {
-                let is_of_house = |number: &str| {
-                    let extensions = &self.site.extensions;
-                    extensions.contains_key(&Extension::from(number))
-                };
-                let mut ends = [&row.from, &row.to].into_iter();
-                ends.any(|number| !is_of_house(number) && self.has(number))
-            }
+            None => RECORDING.is_owned_by(self, at, &row),
         };
         if is_theirs && row.tenant == *self.tenant {
             return Trace::Goes;
@@ -554,10 +437,10 @@ impl<'a> Traces<'a> {
     }
 
     /// The person's own transcripts go with their recordings. Others lose the number, unless they are on legal hold.
-    fn in_transcript(&self, rows: &(impl RowsRead + ?Sized), value: &[u8]) -> Trace {
+    pub(crate) fn in_transcript(&self, at: &Context<'_>, value: &[u8]) -> Trace {
         let recording = || {
             let id = decode_row::<crate::transcript::TranscriptRow>(value)?.recording;
-            decode_row::<RecordingRow>(&rows.get(Table::Recording, &id.0.to_be_bytes())?)
+            decode_row::<RecordingRow>(&at.rows.get(Table::Recording, &id.0.to_be_bytes())?)
         };
         in_words(value, |text| self.without(text))
             .filter(|_| recording().is_none_or(|row| !row.is_held))
@@ -578,7 +461,7 @@ impl<'a> Traces<'a> {
         (erased != *row).then_some(erased)
     }
 
-    fn in_event(&self, value: &[u8]) -> Trace {
+    pub(crate) fn in_event(&self, value: &[u8]) -> Trace {
         let Some(mut row) = decode_row::<EventRow>(value) else {
             return Trace::Stays;
         };
@@ -619,7 +502,7 @@ impl<'a> Traces<'a> {
     }
 
     /// The audit trail still says what was done, when and by whom.
-    fn in_audit(&self, value: &[u8]) -> Trace {
+    pub(crate) fn in_audit(&self, value: &[u8]) -> Trace {
         let Some(mut row) = decode_row::<AuditRow>(value) else {
             return Trace::Stays;
         };
@@ -688,7 +571,7 @@ mod tests {
             encode_row(&BTreeMap::from(texts))
         };
         assert_eq!(
-            traces.of(&NoRows, Table::Record, &record("03012345678")),
+            traces.of(&NoRows, Table::Record, &[], &record("03012345678")),
             Trace::Becomes(record(""))
         );
         let deed = |what: &str, on: &str| AuditRow {
@@ -699,7 +582,7 @@ mod tests {
             on: on.to_owned(),
             refused: None,
         };
-        let fate = |row: &AuditRow| traces.of(&NoRows, Table::Audit, &encode_row(row));
+        let fate = |row: &AuditRow| traces.of(&NoRows, Table::Audit, &[], &encode_row(row));
         assert_eq!(fate(&deed("queue edit", "Anna")), Trace::Stays);
         let wanted = encode_row(&deed("customer list", "[erased]"));
         assert_eq!(fate(&deed("customer list", "Anna")), Trace::Becomes(wanted));
@@ -710,7 +593,6 @@ mod tests {
         let tables = searched();
         assert_eq!(tables.first(), Some(&Table::Cdr));
         assert_eq!(tables.last(), Some(&Table::Event));
-        assert!(tables.iter().all(|table| holds(*table) == Holds::Texts));
     }
 
     #[test]

@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use super::review::{Contact, ReviewRow};
 use super::scorecard::Grade;
-use super::store::scan_all;
 use crate::encoding::decode_row;
 use crate::ids::{AgentId, ClientName, QueueName, ReviewId};
 use crate::ports::{RowsRead, Table};
+use crate::scan::scan_all;
 use crate::time::TimeMs;
 
 /// A review's result. It outlives the review.

@@ -4,11 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use super::review::{Contact, ReviewRow, ReviewState};
 use crate::encoding::decode_row;
-use crate::ids::{AgentId, CallId, RecordingId, ReviewId};
-use crate::ports::{Row, RowsRead, Table};
+use crate::ids::{AgentId, ReviewId};
+use crate::ports::{RowsRead, Table};
+use crate::scan::scan_all;
 use crate::time::TimeMs;
-
-const PAGE: usize = 128;
 
 /// When a sampling rule has recently drawn an agent's contacts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,27 +66,6 @@ impl ReviewRow {
         ]
         .map(|index| index.entry(self.id))
     }
-
-    /// Its own row and its index entries.
-    pub(crate) fn stored_rows(&self) -> Vec<(Table, Vec<u8>)> {
-        let index = self.index_keys().map(|key| (Table::ReviewIndex, key));
-        index
-            .into_iter()
-            .chain([(Table::Review, review_key(self.id).to_vec())])
-            .collect()
-    }
-}
-
-impl Contact {
-    /// The call whose reviews are deleted together with this row.
-    pub(crate) fn stored_at(table: Table, key: &[u8]) -> Option<Self> {
-        let id = u64::from_be_bytes(key.try_into().ok()?);
-        match table {
-            Table::CdrByCall => Some(Self::Call(CallId(id))),
-            Table::Recording => Some(Self::Training(RecordingId(id))),
-            _ => None,
-        }
-    }
 }
 
 /// A review by its id.
@@ -115,24 +93,4 @@ pub fn indexed<R: RowsRead + ?Sized>(
 /// The reviews of a contact.
 pub fn reviews_of(rows: &(impl RowsRead + ?Sized), contact: Contact) -> Vec<ReviewRow> {
     indexed(rows, Index::Contact(contact), None).collect()
-}
-
-/// Reads a key range lazily, a page at a time.
-pub(super) fn scan_all<R: RowsRead + ?Sized>(
-    rows: &R,
-    table: Table,
-    prefix: Vec<u8>,
-    mut after: Option<Vec<u8>>,
-) -> impl Iterator<Item = Row> {
-    let mut is_done = false;
-    let pages = std::iter::from_fn(move || {
-        if is_done {
-            return None;
-        }
-        let page = rows.scan(table, &prefix, after.as_deref(), PAGE);
-        is_done = page.len() < PAGE;
-        after = page.last().map(|(key, _)| key.clone());
-        Some(page)
-    });
-    pages.flatten()
 }

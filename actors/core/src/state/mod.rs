@@ -90,7 +90,7 @@ pub struct SiteRow {
 
 /// The replicated state. Fields are read freely; only `apply` changes them.
 ///
-/// To add a kind of row, declare it in `rows.rs` and give it a table here. The compiler then asks
+/// To add a kind of row, declare it in [`crate::tables`] and give it a table here. The compiler then asks
 /// for its place in `tables`.
 #[derive(Debug, Default)]
 pub struct State {

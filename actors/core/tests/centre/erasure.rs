@@ -5,7 +5,7 @@ use std::sync::Arc;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::cluster::host::Host;
 use strowger_core::crm::case::{CaseChange, NewCase};
-use strowger_core::crm::personal_data::{Holds, Trace, Traces, holds, searched};
+use strowger_core::crm::personal_data::{Trace, Traces, searched};
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Content, ErasePortion, EraseWish, ErasureRow, FoundRow};
 use strowger_core::ids::{CallId, CustomerId, ErasureId, NodeId, QueueName, RecordingId};
@@ -105,7 +105,7 @@ fn found(world: &World, id: ErasureId, table: Table) -> Vec<FoundRow> {
     let (tenant, rows) = (tenant(), &world.copy.rows);
     let traces = Traces::new(&tenant, &site, &person);
     let page = rows.scan(table, &[], None, usize::MAX).into_iter();
-    let speaks = page.filter(|(_, value)| traces.of(rows, table, value) != Trace::Stays);
+    let speaks = page.filter(|(key, value)| traces.of(rows, table, key, value) != Trace::Stays);
     speaks.map(|(key, _)| FoundRow::new(table, key)).collect()
 }
 
@@ -231,7 +231,7 @@ fn no_row_names_somebody_who_was_erased() {
     ];
     let settings = naming(&world, &wanted).into_iter();
     let rest: Vec<_> = settings
-        .filter(|(table, _)| holds(*table) != Holds::Settings)
+        .filter(|(table, _)| *table != Table::Site)
         .collect();
     assert!(rest.is_empty(), "{rest:?}");
 

@@ -47,6 +47,7 @@ fn verify(text: &str, level: u32) {
         if let Some(name) = line.strip_prefix("run ") {
             (copy, title) = (Copy::new(), name);
         } else if let Some(golden) = line.strip_prefix("hash ") {
+            crate::tables::assert_as_declared(&copy, title);
             assert_eq!(copy.state.read().meta.feature_level, level, "{title}");
             assert_eq!(
                 hex(&copy.machine.state_hash()),

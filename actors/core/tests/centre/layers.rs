@@ -16,6 +16,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "tables",
         &[
+            "crm/personal_data",
             "state/command",
             "state/command/action",
             "state/command/import",
@@ -32,6 +33,16 @@ const LAYERS: &[(&str, &[&str])] = &[
             "state/engine/store",
             "state/engine/table",
             "state/mod",
+            "tables/acd",
+            "tables/any_table",
+            "tables/calls",
+            "tables/conversations",
+            "tables/crm",
+            "tables/declaration",
+            "tables/mod",
+            "tables/operations",
+            "tables/pbx",
+            "tables/retention",
         ],
     ),
     // Questions about the state, and counts.
@@ -525,7 +536,8 @@ fn is_row(path: &str) -> bool {
 #[test]
 fn rows_import_nothing_from_rules_stages_or_the_engine() {
     // The table of levels names every stored enum, and calls nothing.
-    let is_checked = |path: &str| is_row(path) && path != "levels/declared";
+    let is_checked =
+        |path: &str| is_row(path) && layer(path) == Some(0) && path != "levels/declared";
     for (path, program) in programs().iter().filter(|(path, _)| is_checked(path)) {
         for upper in ["crate::state", "::rules::", "::stages::"] {
             assert!(!program.contains(upper), "{path}.rs uses {upper}");

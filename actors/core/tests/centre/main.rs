@@ -110,6 +110,7 @@ mod steps;
 mod strangers;
 mod sums;
 mod survey;
+mod tables;
 mod targets;
 mod task_rings;
 mod task_talks;

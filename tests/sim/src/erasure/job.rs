@@ -89,7 +89,7 @@ fn search(disk: &Disk, state: &State, row: &ErasureRow) -> Option<ErasePortion> 
         }
         let after = position.take().map(|last| last.key.as_slice());
         for (key, value) in disk.scan(table, &[], after, usize::MAX) {
-            if traces.of(disk, table, &value) != Trace::Stays {
+            if traces.of(disk, table, &key, &value) != Trace::Stays {
                 portion.found.push(FoundRow::new(table, key.clone()));
             }
             portion.next = Some(FoundRow::new(table, key));

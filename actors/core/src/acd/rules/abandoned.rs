@@ -114,17 +114,6 @@ impl State {
         true
     }
 
-    /// Forgets callers who gave up so long ago that nobody will call them any more.
-    pub(crate) fn drop_old_unreached(&mut self) {
-        let old = self.unreached.values();
-        let old =
-            old.filter(|row| self.retention_age(None, row.last_at) > limits::UNREACHED_KEPT_MS);
-        let old: Vec<CallId> = old.map(|row| row.id).collect();
-        for id in old {
-            self.unreached.remove(&id);
-        }
-    }
-
     /// Forgets a customer who is deleted.
     pub(crate) fn forget_unreached(&mut self, tenant: &TenantId, customer: &CustomerId) {
         let own = self.unreached.values();

@@ -1,18 +1,18 @@
-//! Stores and expires shifts.
+//! Stores shifts.
 
 use crate::acd::shift::ShiftRow;
-use crate::limits;
 use crate::ports::{Rows, Table};
+use crate::state::State;
 use crate::state::command::Reply;
-use crate::state::{State, decode_row};
+use crate::tables::acd::SHIFT;
 
 impl State {
     /// The first day whose shifts are retained, in days since 1970.
     pub fn first_shift_day(&self) -> u64 {
-        let days = self.sites.values().map(|row| row.site.records_days).max();
-        // One more day covers night shifts and time zones.
-        (self.retention_now().0 / limits::DAY_MS)
-            .saturating_sub(u64::from(days.unwrap_or(limits::RECORDS_DAYS)) + 1)
+        ShiftRow::first_retained_day(
+            self.retention_now()
+                .before(SHIFT.retention_ms(self, None, None)),
+        )
     }
 
     pub(crate) fn replace_shifts(&mut self, rows: &mut dyn Rows, days: &[ShiftRow]) -> Reply {
@@ -25,17 +25,5 @@ impl State {
             }
         }
         Reply::Done
-    }
-
-    /// The oldest expired shifts. So few expire each day that one page per pass keeps up.
-    pub(crate) fn expired_shifts(&self, rows: &dyn Rows) -> Vec<(Table, Vec<u8>)> {
-        let first = self.first_shift_day();
-        let page = rows.scan(Table::Shift, &[], None, limits::RECORDS_PRUNED_PER_TICK);
-        page.into_iter()
-            .take_while(|(_, value)| {
-                decode_row::<ShiftRow>(value).is_some_and(|row| u64::from(row.day) < first)
-            })
-            .map(|(key, _)| (Table::Shift, key))
-            .collect()
     }
 }

@@ -11,11 +11,12 @@ use crate::call::cdr::CdrRow;
 use crate::clients::storage::{ClientStorageRow, MB, read_storage, storage_key};
 use crate::ids::{ClientName, TenantId};
 use crate::limits;
-use crate::operations::rules::retention::cdr_dependants;
 use crate::outbound::task::{keys, read_task};
 use crate::ports::{Rows, Table};
 use crate::recording::RecordingRow;
 use crate::state::{State, decode_row};
+use crate::tables::acd::TASK;
+use crate::tables::calls::{CDR, RECORDING};
 use crate::time::TimeMs;
 
 const PAGE: usize = limits::RECORDS_PRUNED_PER_TICK;
@@ -31,8 +32,6 @@ impl State {
             .map(|row| Arc::clone(&row.site))
             .collect();
         let (mut backlogs, mut alerts) = (0, BTreeMap::new());
-        let now = self.retention_now();
-        let cutoff = |days: u32| now.before(u64::from(days) * limits::DAY_MS);
         for site in &sites {
             for (name, spec) in site
                 .clients
@@ -42,13 +41,10 @@ impl State {
                 let client = (&site.tenant, name);
                 if backlogs < limits::CLIENT_SWEEPS_PER_TICK {
                     let examined = [
-                        spec.records_days
-                            .map(|days| self.expire_cdrs(rows, client, cutoff(days))),
-                        spec.records_days.map(|days| {
-                            self.expire_tasks(rows, client, cutoff(days.max(limits::TASKS_DAYS)))
-                        }),
+                        spec.records_days.map(|_| self.expire_cdrs(rows, client)),
+                        spec.records_days.map(|_| self.expire_tasks(rows, client)),
                         spec.recordings_days
-                            .map(|days| self.expire_recordings(rows, client, cutoff(days))),
+                            .map(|_| self.expire_recordings(rows, client)),
                         spec.quotas
                             .storage_mb
                             .map(|_| self.count_recordings(rows, client)),
@@ -72,7 +68,9 @@ impl State {
     }
 
     /// Returns the number of rows examined, as do the other sweeps.
-    fn expire_cdrs(&mut self, rows: &mut dyn Rows, client: Client<'_>, cutoff: TimeMs) -> usize {
+    fn expire_cdrs(&mut self, rows: &mut dyn Rows, client: Client<'_>) -> usize {
+        let kept_ms = CDR.retention_ms(self, Some(client.0), Some(client.1));
+        let cutoff = self.retention_now().before(kept_ms);
         let mut storage = read_storage(rows, client.0, client.1);
         let old = page_after(rows, Table::Cdr, storage.cdrs_swept_to, |cdr: &CdrRow| {
             self.meta.clock.written_at(Some(cdr.id.0), cdr.ended_at) < cutoff
@@ -83,9 +81,6 @@ impl State {
                 continue;
             }
             storage.records_deleted_to = storage.records_deleted_to.max(cdr.ended_at.min(cutoff));
-            for (table, key) in cdr_dependants(rows, cdr) {
-                self.writer(rows).delete(table, &key);
-            }
             self.writer(rows)
                 .delete(Table::Cdr, &cdr.id.0.to_be_bytes());
         }
@@ -94,7 +89,9 @@ impl State {
     }
 
     /// Ended campaign tasks hold survey answers and call list variables.
-    fn expire_tasks(&mut self, rows: &mut dyn Rows, client: Client<'_>, cutoff: TimeMs) -> usize {
+    fn expire_tasks(&mut self, rows: &mut dyn Rows, client: Client<'_>) -> usize {
+        let kept_ms = TASK.retention_ms(self, Some(client.0), Some(client.1));
+        let cutoff = self.retention_now().before(kept_ms);
         let mut storage = read_storage(rows, client.0, client.1);
         let (ended, after) = (keys::ended(client.0), storage.tasks_swept_to.as_deref());
         let mut old = rows.scan(Table::TaskIndex, &ended, after, PAGE);
@@ -120,12 +117,9 @@ impl State {
         old.len()
     }
 
-    fn expire_recordings(
-        &mut self,
-        rows: &mut dyn Rows,
-        client: Client<'_>,
-        cutoff: TimeMs,
-    ) -> usize {
+    fn expire_recordings(&mut self, rows: &mut dyn Rows, client: Client<'_>) -> usize {
+        let kept_ms = RECORDING.retention_ms(self, Some(client.0), Some(client.1));
+        let cutoff = self.retention_now().before(kept_ms);
         let mut storage = read_storage(rows, client.0, client.1);
         let old = page_after(
             rows,

@@ -3,11 +3,13 @@
 use crate::conversation::{ConversationRow, MessageId, keys, read};
 use crate::crm::Person;
 use crate::crm::case::read_case;
+use crate::crm::personal_data::Traces;
 use crate::ids::{AttachmentId, InteractionId, TenantId};
 use crate::limits;
 use crate::ports::{Rows, Table};
 use crate::state::{Deadline, State};
 use crate::statistics::tally::Fact;
+use crate::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
 use crate::time::TimeMs;
 
 /// Messages and attachment chunks after which a command stops pruning.
@@ -50,9 +52,9 @@ impl State {
                 self.delete_attachment(rows, &stored);
             }
         }
-        for (entry, _) in rows.scan(Table::Explanation, &key, None, usize::MAX) {
-            self.writer(rows).delete(Table::Explanation, &entry);
-        }
+        // Sealed levels hash these before the other children.
+        self.writer(rows)
+            .delete_children(Table::Conversation, &key, Some(Table::Explanation));
         let account = self.account_row(&row.tenant, &row.account);
         account.attachment_bytes = account
             .attachment_bytes
@@ -67,8 +69,7 @@ impl State {
         self.replace_conversation(rows, id, None);
         // An erasure also has to wipe the former versions of rows that are already gone.
         let mut writer = self.writer(rows);
-        writer.delete_reviews_of(crate::quality::Contact::Conversation(id));
-        writer.delete(Table::ConversationDraft, &key);
+        writer.delete_children(Table::Conversation, &key, None);
         writer.delete(Table::Conversation, &key);
         writer.delete(Table::ClosedConversation, &keys::closed(id));
     }
@@ -93,10 +94,14 @@ impl State {
         tenant: &TenantId,
         person: &Person,
     ) {
+        let Some(site) = self.site(tenant).cloned() else {
+            return;
+        };
+        let traces = Traces::new(tenant, &site, person);
         let theirs = self
             .conversations
             .values()
-            .filter(|row| row.tenant == *tenant && read::is_with(rows, row, person));
+            .filter(|row| traces.owns(&*rows, &CONVERSATION, row));
         for row in theirs.cloned().collect::<Vec<_>>() {
             self.erase_conversation(rows, &row);
             self.conversation_event("interaction.deleted", &row, []);
@@ -115,12 +120,12 @@ impl State {
             let row = read::closed_conversation(rows, InteractionId(keys::trailing_id(&key)));
             after = Some(key);
             let Some(row) = row else { continue };
-            let days = self.site(&row.tenant).map_or(limits::RECORDS_DAYS, |site| {
-                site.records_days_of(row.client.as_ref())
-            });
-            if row.closed().is_some_and(|(at, _)| {
-                self.retention_age(None, at) > u64::from(days) * limits::DAY_MS
-            }) {
+            let kept_ms =
+                CLOSED_CONVERSATION.retention_ms(self, Some(&row.tenant), row.client.as_ref());
+            if row
+                .closed()
+                .is_some_and(|(at, _)| self.retention_age(None, at) > kept_ms)
+            {
                 // No message leaves the outbox without a status.
                 let messages = read::messages(rows, row.id, 0, row.messages as usize);
                 if messages.iter().any(|message| message.due.is_some()) {

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use crate::conversation::sms::{Reassembly, SmsChange, SmsEnvelope, SmsPart, SmsPartsRow};
-use crate::crm::Person;
 use crate::ids::TenantId;
 use crate::limits;
 use crate::ports::Rows;
@@ -125,16 +124,6 @@ impl State {
         if due > self.meta.now {
             self.at(due, Deadline::SmsParts(id));
         } else {
-            self.sms_parts.remove(&id);
-        }
-    }
-
-    pub(crate) fn erase_sms_parts(&mut self, tenant: &TenantId, person: &Person) {
-        let theirs = self
-            .sms_parts
-            .values()
-            .filter(|row| row.tenant == *tenant && person.has(&row.envelope.from));
-        for id in theirs.map(|row| row.id).collect::<Vec<_>>() {
             self.sms_parts.remove(&id);
         }
     }

@@ -8,27 +8,25 @@
 //! Invariants: a call that was live when somebody asked for the erasure ends first; recordings that are held stay;
 //! sums over calls stay as they were, because the records of calls stay, without the person.
 
-use crate::acd::agent::AgentRow;
+use crate::acd::callback::CallbackRow;
 use crate::acd::last_contact::contact_key;
-use crate::call::Caller;
 use crate::call::cdr::{CdrRow, record_of};
 use crate::crm::customer::{customers_with, index_rows, read_customer};
 use crate::crm::erasure::ErasedCounts;
-use crate::crm::personal_data::{Holds, Trace, Traces, holds};
+use crate::crm::personal_data::{Trace, Traces};
 use crate::crm::{Case, Customer, ErasePortion, EraseWish, ErasureRow, FoundRow, Person, keys};
-use crate::desktop::session::LastTalk;
-use crate::ids::{AgentId, CallId, CampaignName, CustomerId, ErasureId, RecordingId, TenantId};
+use crate::ids::{CallId, ErasureId, RecordingId, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
-use crate::outbound::campaign::CampaignRow;
 use crate::outbound::task::{Task, keys as task_keys, tasks_at};
 use crate::ports::{Rows, RowsRead, Table};
 use crate::recording::RecordingRow;
 use crate::state::command::{Refusal, Reply, TaskReply};
 use crate::state::engine::store::{marks_secret, secret_key};
-use crate::state::{Deadline, Of, State, decode_row};
+use crate::state::{Deadline, State, decode_row};
+use crate::tables;
 use crate::time::TimeMs;
-use crate::voicemail::mailbox::{MessageKey, MessageRow};
+use crate::voicemail::mailbox::MessageRow;
 
 /// Periods of answers in queues that are still kept ([`contact_key`]).
 const PERIODS: u64 = 3;
@@ -127,7 +125,7 @@ impl State {
         self.erase_open_conversations(rows, tenant, &person);
         let (id, messages) = (
             ErasureId(self.mint()),
-            self.forget_in_memory(tenant, &person),
+            self.forget_in_memory(rows, tenant, &person),
         );
         self.erasures.insert(ErasureRow {
             id,
@@ -205,7 +203,7 @@ impl State {
         let is_last = portion.next.is_none();
         if is_last {
             // A call has ended since, for example.
-            counts.messages += self.forget_in_memory(tenant, &person);
+            counts.messages += self.forget_in_memory(rows, tenant, &person);
             self.erase_open_conversations(rows, tenant, &person);
         }
         let (now, index) = (self.meta.now, self.meta.index);
@@ -278,7 +276,7 @@ impl State {
         let found = tasks.map(|task| FoundRow::new(Table::Task, task_keys::task(tenant, task.id)));
         let found: Vec<FoundRow> = found.take(most).collect();
         let (counts, _) = self.erase_rows(rows, tenant, (person, &found))?;
-        let messages = self.forget_in_memory(tenant, person);
+        let messages = self.forget_in_memory(rows, tenant, person);
         self.erase_open_conversations(rows, tenant, person);
         if let Some(row) = self.erasures.get_mut(&id) {
             row.counts.others += counts.others;
@@ -322,10 +320,10 @@ impl State {
         let (mut counts, mut held) = (ErasedCounts::default(), Vec::new());
         for FoundRow { table, key } in found {
             let table = Table::from_number(*table);
-            let table = table.filter(|table| holds(*table) == Holds::Texts);
+            let table = table.filter(|table| tables::declaration(*table).is_searched());
             let row = table.and_then(|table| Some((table, rows.get(table, key)?)));
             let Some((table, value)) = row else { continue };
-            match traces.of(&*rows, table, &value) {
+            match traces.of(&*rows, table, key, &value) {
                 Trace::Stays => {}
                 Trace::Goes if table == Table::Recording => {
                     let id = decode_row::<RecordingRow>(&value).map(|row| row.id);
@@ -348,8 +346,11 @@ impl State {
                         continue;
                     };
                     counts.calls += 1;
-                    self.writer(rows)
-                        .delete_reviews_of(crate::quality::Contact::Call(record.call));
+                    self.writer(rows).delete_children(
+                        Table::CdrByCall,
+                        &record.call.0.to_be_bytes(),
+                        None,
+                    );
                     let recording = record.recording;
                     let is_gone = recording.and_then(|id| self.erase_recording(rows, id));
                     counts.recordings += u64::from(is_gone == Some(true));
@@ -422,48 +423,43 @@ impl State {
         Some(!row.is_held)
     }
 
-    /// Forgets a person in the rows that the nodes have in memory. Returns how many messages in mailboxes went.
-    fn forget_in_memory(&mut self, tenant: &TenantId, person: &Person) -> u64 {
-        let is_theirs = |of: &TenantId, customer: Option<&CustomerId>, from: &Caller| {
-            of == tenant && person.is(customer, from)
+    /// Erases a person from the tables in memory, except conversations. Returns the number of voicemails deleted.
+    fn forget_in_memory(&mut self, rows: &dyn Rows, tenant: &TenantId, person: &Person) -> u64 {
+        let Some(site) = self.site(tenant).cloned() else {
+            return 0;
         };
-        let unreached = self.unreached.values();
-        let unreached =
-            unreached.filter(|row| is_theirs(&row.tenant, row.customer.as_ref(), &row.from));
-        let unreached: Vec<CallId> = unreached.map(|row| row.id).collect();
-        for id in unreached {
-            self.unreached.remove(&id);
+        let (traces, mut messages) = (Traces::new(tenant, &site, person), 0);
+        for declared in tables::starting_with(&[Table::Unreached, Table::Callback, Table::Message])
+        {
+            let table = declared.table();
+            match table {
+                Table::Conversation => continue,
+                Table::Agent => self.forget_drafts(tenant, person),
+                _ => {}
+            }
+            for (old, new) in declared.traces_in_memory(&traces, self, rows) {
+                if table == Table::Callback
+                    && let Some(row) = decode_row::<CallbackRow>(&old)
+                {
+                    // It was there a moment ago, so this cannot be refused.
+                    let _ = self.withdraw(tenant, row.id);
+                } else if table == Table::Message
+                    && let Some(row) = decode_row::<MessageRow>(&old)
+                {
+                    self.drop_message(&row.key());
+                    messages += 1;
+                } else {
+                    declared.replace_in_memory(self, &old, new.as_deref());
+                }
+            }
         }
-        let callbacks = self.callbacks.values();
-        let callbacks =
-            callbacks.filter(|row| is_theirs(&row.tenant, row.customer.as_ref(), &row.from));
-        let callbacks: Vec<CallId> = callbacks.map(|row| row.id).collect();
-        for id in callbacks {
-            // It was there a moment ago, so this cannot be refused.
-            let _ = self.withdraw(tenant, id);
-        }
-        let messages = self.messages.values().filter(|row| row.is_message());
-        let messages =
-            messages.filter(|row| is_theirs(&row.tenant, row.customer.as_ref(), &row.from));
-        let messages: Vec<MessageKey> = messages.map(MessageRow::key).collect();
-        messages.iter().for_each(|key| self.drop_message(key));
         self.forget_places(tenant, person);
-        self.forget_at_work(tenant, person);
-        self.forget_rounds(tenant, person);
-        self.erase_sms_parts(tenant, person);
-        self.erase_from_dead_letters(tenant, person);
-        u64::try_from(messages.len()).unwrap_or(u64::MAX)
+        messages
     }
 
-    /// Forgets the places that are kept for the person, with their deadlines, which name the number.
+    /// Cancels the deadlines of saved queue positions, which name the number.
     fn forget_places(&mut self, tenant: &TenantId, person: &Person) {
         let is_theirs = |of: &TenantId, number: &str| of == tenant && person.has(number);
-        let places = self.places.values();
-        let places = places.filter(|row| is_theirs(&row.tenant, &row.number));
-        let places: Vec<_> = places.map(|row| row.key()).collect();
-        for key in places {
-            self.places.remove(&key);
-        }
         let is_place = |deadline: &Deadline| match deadline {
             Deadline::Place(of, _, number) => is_theirs(of, number),
             _ => false,
@@ -472,66 +468,6 @@ impl State {
         let deadlines: Vec<(TimeMs, Deadline)> = deadlines.cloned().collect();
         for (due, deadline) in deadlines {
             self.not_at(due, deadline);
-        }
-    }
-
-    /// Forgets the person on the screens of agents, and among the calls that limits have refused.
-    fn forget_at_work(&mut self, tenant: &TenantId, person: &Person) {
-        self.forget_drafts(tenant, person);
-        let is_last = |last: &LastTalk| {
-            person.is_customer(last.customer.as_ref()) || person.has(&last.number)
-        };
-        let is_written = |text: &str| person.is_named_in(text);
-        let is_there = |agent: &AgentRow| {
-            let work = &agent.workplace;
-            work.last.as_ref().is_some_and(is_last)
-                || work
-                    .help
-                    .as_ref()
-                    .is_some_and(|help| is_written(&help.text))
-                || work.messages.iter().any(|memo| is_written(&memo.text))
-        };
-        let agents = self.agents.iter().filter(|(_, agent)| is_there(agent));
-        let agents: Vec<Of<AgentId>> = agents.map(|(key, _)| key.clone()).collect();
-        for key in agents.into_iter().filter(|key| key.0 == *tenant) {
-            let Some(agent) = self.agents.get_mut_quietly(&key) else {
-                continue;
-            };
-            let work = &mut agent.workplace;
-            // The agent may still choose an outcome for the call.
-            if let Some(last) = work.last.as_mut().filter(|last| is_last(last)) {
-                (last.number, last.name) = (String::new(), String::new());
-                (last.customer, last.task) = (None, None);
-            }
-            if let Some(help) = work.help.as_mut().filter(|help| is_written(&help.text)) {
-                help.text.clear();
-            }
-            work.messages.retain(|memo| !is_written(&memo.text));
-        }
-        let spent = self.spending.iter();
-        let spent = spent.filter(|(_, row)| row.hits.iter().any(|hit| person.has(&hit.to)));
-        let spent: Vec<_> = spent.map(|(key, _)| key.clone()).collect();
-        for key in spent.into_iter().filter(|key| key.0 == *tenant) {
-            if let Some(row) = self.spending.get_mut_quietly(&key) {
-                row.hits.retain(|hit| !person.has(&hit.to));
-            }
-        }
-    }
-
-    /// The rules of campaigns look at one customer after the other, and go on behind the last one. Without that one they
-    /// begin anew: who is on the list already does not get there twice.
-    fn forget_rounds(&mut self, tenant: &TenantId, person: &Person) {
-        let is_last = |row: &CampaignRow| {
-            let last = row.round.as_ref().and_then(|round| round.after.as_ref());
-            row.tenant == *tenant && person.is_customer(last)
-        };
-        let campaigns = self.campaigns.iter().filter(|(_, row)| is_last(row));
-        let campaigns: Vec<Of<CampaignName>> = campaigns.map(|(key, _)| key.clone()).collect();
-        for key in campaigns {
-            let row = self.campaigns.get_mut(&key);
-            if let Some(round) = row.and_then(|row| row.round.as_mut()) {
-                round.after = None;
-            }
         }
     }
 

@@ -6,6 +6,7 @@ use crate::ids::{ImportRunId, TenantId};
 use crate::limits;
 use crate::ports::{Rows, Table};
 use crate::state::{State, decode_row};
+use crate::tables::crm::CUSTOMER_IMPORT;
 
 impl State {
     /// Notes a change, if a batch of an import is being journalled.
@@ -63,6 +64,7 @@ impl State {
     /// Deletes a batch of each tenant's oldest expired journal. True if more may be left.
     pub(crate) fn expire_journals(&mut self, rows: &mut dyn Rows) -> bool {
         let tenants: Vec<TenantId> = self.sites.keys().cloned().collect();
+        let kept_ms = CUSTOMER_IMPORT.retention_ms(self, None, None);
         let mut has_backlog = false;
         for tenant in tenants {
             let page = rows.scan(
@@ -76,7 +78,7 @@ impl State {
                 .filter_map(|(_, row)| decode_row::<ImportRun>(row));
             let is_old = |run: &ImportRun| {
                 run.is_expired
-                    || (self.retention_age(Some(run.id.0), run.began_at) > limits::IMPORT_UNDO_MS
+                    || (self.retention_age(Some(run.id.0), run.began_at) > kept_ms
                         && !run.is_undoing())
             };
             let Some(mut run) = runs.find(is_old) else {

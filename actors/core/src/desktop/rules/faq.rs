@@ -9,6 +9,7 @@ use crate::limits;
 use crate::ports::{Rows, Table};
 use crate::state::command::Reply;
 use crate::state::{State, decode_row};
+use crate::tables::acd::FAQ;
 
 impl State {
     /// An agent has opened the answer to a usual question.
@@ -34,11 +35,11 @@ impl State {
     /// Forgets some questions that nobody has opened for a year. They follow a new one, whose key is a hash: so all have
     /// their turn.
     fn forget_questions(&mut self, rows: &mut dyn Rows, tenant: &TenantId, new: &[u8]) {
-        let now = self.retention_now();
+        let (now, kept_ms) = (self.retention_now(), FAQ.retention_ms(self, None, None));
         let page = rows.scan(Table::Faq, &faqs(tenant), Some(new), limits::FAQS_LOOKED);
         let is_old = |row: &[u8]| {
             let row = decode_row::<FaqRow>(row);
-            row.is_none_or(|row| now.since(row.last_at) > limits::FAQ_KEPT_MS)
+            row.is_none_or(|row| now.since(row.last_at) > kept_ms)
         };
         let mut writer = self.writer(rows);
         for (key, _) in page.iter().filter(|(_, row)| is_old(row)) {

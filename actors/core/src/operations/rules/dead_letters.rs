@@ -1,10 +1,7 @@
-//! Rules of the dead-letter list: rejection, resending, retention and erasure.
+//! Rules of the dead-letter list: rejection and resending.
 
 use crate::call::cdr::record_of;
-use crate::crm::Person;
-use crate::crm::personal_data::Traces;
 use crate::ids::TenantId;
-use crate::limits;
 use crate::operations::dead_letter::{DEAD_LETTERS_MAX, DeadLetterChange, DeadLetterRow, Delivery};
 use crate::ports::Rows;
 use crate::state::State;
@@ -90,38 +87,6 @@ impl State {
                     self.queue_crm_write(rows, crm, &cdr);
                 }
             }
-        }
-    }
-
-    /// Dead letters are retained as long as CDRs.
-    pub(crate) fn expire_dead_letters(&mut self) {
-        let is_expired = |row: &&DeadLetterRow| {
-            let days = self
-                .site(&row.tenant)
-                .map_or(limits::RECORDS_DAYS, |site| site.records_days);
-            self.retention_age(None, row.at) > u64::from(days) * limits::DAY_MS
-        };
-        let expired = self
-            .dead_letters
-            .values()
-            .take_while(is_expired)
-            .take(limits::RECORDS_PRUNED_PER_TICK);
-        for id in expired.map(|row| row.id).collect::<Vec<_>>() {
-            self.dead_letters.remove(&id);
-        }
-    }
-
-    pub(crate) fn erase_from_dead_letters(&mut self, tenant: &TenantId, person: &Person) {
-        let Some(site) = self.site(tenant) else {
-            return;
-        };
-        let traces = Traces::new(tenant, site, person);
-        let erased = self
-            .dead_letters
-            .values()
-            .filter_map(|row| traces.in_dead_letter(row));
-        for row in erased.collect::<Vec<_>>() {
-            self.dead_letters.insert(row);
         }
     }
 }

@@ -5,7 +5,6 @@
 
 use crate::cluster::rules::nodes::RemovalMode;
 use crate::ids::Extension;
-use crate::limits;
 use crate::operations::removed::{Removal, RemovedContent, RemovedRow};
 use crate::operations::rules::progress::duties;
 use crate::ports::Rows;
@@ -153,24 +152,6 @@ impl State {
                 // An operator has removed or reassigned the phone since.
                 Some(_) | None => {}
             },
-        }
-    }
-
-    /// Deletes retained rows whose time is over.
-    pub(crate) fn expire_removed(&mut self) {
-        let is_expired =
-            |row: &&RemovedRow| self.retention_age(None, row.removal.at) > limits::REMOVED_KEPT_MS;
-        let expired = self
-            .removed
-            .values()
-            .take_while(is_expired)
-            .take(limits::RECORDS_PRUNED_PER_TICK);
-        for id in expired.map(|row| row.id).collect::<Vec<_>>() {
-            if let Some(RemovedContent::User(user)) =
-                self.removed.remove(&id).map(|row| row.content)
-            {
-                self.batch.secrets.push((user.totp_secret(), None));
-            }
         }
     }
 

@@ -488,13 +488,9 @@ impl State {
             let before = task.clone();
             task.state = TaskState::Done;
             self.write_task(rows, Some(&before), task.clone());
-            task.changed_at = self.meta.now;
         }
-        let mut writer = self.writer(rows);
-        for key in keys::index_rows(&task) {
-            writer.delete(Table::TaskIndex, &key);
-        }
-        writer.delete(Table::Task, &keys::task(&task.tenant, task.id));
+        self.writer(rows)
+            .delete(Table::Task, &keys::task(&task.tenant, task.id));
     }
 
     /// Reports something about a task. `call` is the one in which it happened.

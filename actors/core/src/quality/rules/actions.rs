@@ -5,7 +5,7 @@ use crate::limits;
 use crate::ports::{Rows, Table};
 use crate::quality::review::{Evaluation, ReviewReply};
 use crate::quality::score::ScoreRow;
-use crate::quality::store::read_review;
+use crate::quality::store::{read_review, review_key};
 use crate::quality::{ReviewAction, ReviewChange, ReviewRow, ReviewState};
 use crate::security::access::Role;
 use crate::state::State;
@@ -43,7 +43,7 @@ impl State {
             None => {}
         }
         if deletes {
-            self.writer(rows).delete_review(&row);
+            self.writer(rows).delete(Table::Review, &review_key(id));
         } else {
             self.save_review(rows, &row);
         }

@@ -8,11 +8,11 @@ use crate::crm::rules::segmentation::write_counts;
 use crate::encoding::{decode_row, encode_row};
 use crate::ids::CallId;
 use crate::operations::event::event_key;
-use crate::operations::rules::retention::Old;
 use crate::ports::{Rows, RowsRead, Table};
+use crate::scan::scan_all;
 use crate::state::State;
 use crate::state::engine::machine::Wake;
-use crate::state::engine::store::{PAGE, Writer, secret_key, timer_of};
+use crate::state::engine::store::{Writer, secret_key, timer_of};
 
 /// Key of the comparison of hashes.
 const COMPARE_KEY: &[u8] = b"compare";
@@ -24,7 +24,7 @@ impl State {
             let has_backlog = self.sweep_clients(rows) | self.expire_journals(rows);
             self.find_old(rows, has_backlog)
         } else {
-            Old::default()
+            Vec::new()
         };
         let batch = std::mem::take(&mut self.batch);
         let (mut hasher, mut wakes) = (batch.written, batch.wakes);
@@ -82,7 +82,9 @@ impl State {
             writer.put(Table::Event, &event_key(self.meta.index, n), event);
         }
         write_counts(batch.touched, &mut writer);
-        old.delete(&mut writer);
+        for (table, key) in old {
+            writer.delete(table, &key);
+        }
         self.meta
             .hash
             .copy_from_slice(&hasher.finalize().as_bytes()[..16]);
@@ -106,17 +108,10 @@ impl State {
         for table in state.tables() {
             table.load(rows);
         }
-        let mut after: Option<Vec<u8>> = None;
-        loop {
-            let page = rows.scan(Table::Timer, &[], after.as_deref(), PAGE);
-            let Some((last, _)) = page.last() else { break };
-            after = Some(last.clone());
-            for (key, _) in page {
-                if let Some((due, deadline)) = timer_of(&key) {
-                    state.deadlines.insert((due, deadline));
-                }
-            }
-        }
+        let timers = scan_all(rows, Table::Timer, Vec::new(), None);
+        state
+            .deadlines
+            .extend(timers.filter_map(|(key, _)| timer_of(&key)));
         state.derive();
         state
     }

@@ -885,10 +885,7 @@ impl State {
             Deadline::Events => {
                 self.batch.prune = true;
                 self.batch.conversations.prune = true;
-                self.drop_old_messages();
-                self.drop_old_unreached();
-                self.expire_removed();
-                self.expire_dead_letters();
+                self.expire_in_memory();
             }
             Deadline::Leftover(leg) => self.orphaned_leg_due(leg),
             Deadline::Place(tenant, queue, number) => {

@@ -9,75 +9,36 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::acd::abandoned::UnreachedRow;
-use crate::acd::agent::AgentRow;
-use crate::acd::callback::CallbackRow;
 use crate::acd::explanation::Explanation;
-use crate::acd::last_contact::ContactRow;
-use crate::acd::outage::OutageRow;
-use crate::acd::saved_position::PlaceRow;
 use crate::call::CallRow;
 use crate::call::cdr::CdrRow;
 use crate::call::{Cause, Disposition};
 use crate::clients::storage::{ClientStorageRow, storage_key};
-use crate::cluster::address::{AddressRow, NodeRow};
-use crate::cluster::meta::{META_KEY, MetaRow};
-use crate::cluster::orphaned_leg::OrphanedLegRow;
-use crate::conversation::sms::SmsPartsRow;
-use crate::conversation::{self, AccountRow, AttachmentRow, ConversationRow};
-use crate::crm::case_sum::CaseSumRow;
+use crate::conversation;
+use crate::crm::Person;
 use crate::crm::rules::case_dates::CasesNoted;
 use crate::crm::rules::connector::Noted;
 use crate::crm::rules::segmentation::Touched;
-use crate::crm::segmentation::{SortingRow, StandingCounts};
-use crate::crm::{ErasureRow, Person};
-use crate::desktop::faq::FaqRow;
 use crate::desktop::notes::Written;
 pub use crate::encoding::{decode_row, encode_row};
-use crate::fax::{FaxAttempt, FaxMailRow};
+use crate::fax::FaxAttempt;
 use crate::ids::{
     AgentId, CallId, CustomerId, Extension, LookUpName, Mac, RecordingId, TenantId, TrunkName,
     WebhookName,
 };
 use crate::limits;
-use crate::operations::alarm::AcknowledgementRow;
-use crate::operations::condition::Condition;
-use crate::operations::dead_letter::DeadLetterRow;
-use crate::operations::event::{EventRow, Value, event_position};
-use crate::operations::progress::ProgressRow;
-use crate::operations::quarantine::QuarantineRow;
-use crate::operations::removed::RemovedRow;
-use crate::outbound::campaign::CampaignRow;
-use crate::pbx::blocklist::BlockRow;
-use crate::pbx::business_hours::HoursRow;
-use crate::pbx::forwarding::ForwardingRow;
-use crate::pbx::phone::FailingRow;
-use crate::pbx::provisioning::PhoneRow;
-use crate::pbx::registration::RegistrationRow;
-use crate::pbx::subscription::SubscriptionRow;
-use crate::ports::{Rows, RowsRead, Table};
-use crate::quality::score::ScoreRow;
-use crate::quality::store::{SamplingQuotaRow, reviews_of};
-use crate::quality::{self, ReviewRow};
+use crate::operations::event::{EventRow, Value};
+use crate::ports::{Rows, Table};
+use crate::quality;
 use crate::recording::RecordingRow;
 use crate::recording::archive::TombstoneRow;
-use crate::security::access::{AuditRow, Role, TokenRow};
-use crate::security::ban::BanRow;
-use crate::security::spending::{BillRow, SpendingRow};
-use crate::security::usage::UsageRow;
-use crate::security::user::UserRow;
+use crate::security::access::{AuditRow, Role};
 use crate::state::engine::machine::Wake;
-use crate::state::{Deadline, Of, SiteRow, State};
-use crate::statistics::counted::{Counted, OutcomeTally};
+use crate::state::{Deadline, Of, State};
+use crate::statistics::counted::Counted;
 use crate::statistics::rules::counted::Contact;
-use crate::statistics::statement::StatementRow;
-use crate::statistics::tally::{FigureRow, Tally};
-use crate::targets::TargetRow;
-use crate::targets::canary::CanaryRow;
+use crate::tables;
 use crate::time::TimeMs;
-use crate::transcript::TranscriptRow;
-use crate::trunk::TrunkRow;
-use crate::voicemail::mailbox::MessageRow;
 
 /// Everything that one entry has done, beside the changes that the tables note themselves.
 #[derive(Debug, Default)]
@@ -160,109 +121,7 @@ pub(crate) struct Batch {
 /// Whether this program can read a stored row. Loading skips a row that it cannot read, so a
 /// program that examines stored data has to ask.
 pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
-    fn reads<T: DeserializeOwned>(value: &[u8]) -> bool {
-        crate::encoding::decode::<T>(value).is_ok()
-    }
-    match table {
-        Table::Meta if key == META_KEY => reads::<MetaRow>(value),
-        Table::Meta => reads::<crate::state::engine::compare::CompareRow>(value),
-        Table::Removed => reads::<RemovedRow>(value),
-        Table::DeadLetter => reads::<DeadLetterRow>(value),
-        Table::Quarantine => reads::<QuarantineRow>(value),
-        Table::Alarm => reads::<Condition>(value),
-        Table::Acknowledgement => reads::<AcknowledgementRow>(value),
-        Table::Tombstone => reads::<TombstoneRow>(value),
-        Table::TranscriptQueue => value.is_empty(),
-        Table::Transcript => reads::<TranscriptRow>(value),
-        Table::Training => reads::<crate::training::TrainingRow>(value),
-        Table::Node => reads::<NodeRow>(value),
-        Table::Address => reads::<AddressRow>(value),
-        Table::Site => reads::<SiteRow>(value),
-        Table::Registration => reads::<RegistrationRow>(value),
-        Table::Call => reads::<CallRow>(value),
-        Table::Conversation | Table::ClosedConversation => reads::<ConversationRow>(value),
-        Table::SmsParts => reads::<SmsPartsRow>(value),
-        Table::Account => reads::<AccountRow>(value),
-        Table::ConversationMessage => reads::<conversation::Message>(value),
-        Table::ConversationDraft => reads::<conversation::Content>(value),
-        Table::Attachment => reads::<AttachmentRow>(value),
-        Table::ConversationIndex | Table::AttachmentChunk => true,
-        Table::Agent => reads::<AgentRow>(value),
-        Table::Timer => value.is_empty() && timer_of(key).is_some(),
-        Table::Event => reads::<EventRow>(value) && event_position(key).is_some(),
-        Table::Figure => reads::<FigureRow>(value),
-        Table::Trunk => reads::<TrunkRow>(value),
-        Table::Usage => reads::<UsageRow>(value),
-        Table::Spending => reads::<SpendingRow>(value),
-        Table::Bill => reads::<BillRow>(value),
-        Table::Ban => reads::<BanRow>(value),
-        Table::Leftover => reads::<OrphanedLegRow>(value),
-        Table::Failing => reads::<FailingRow>(value),
-        Table::Place => reads::<PlaceRow>(value),
-        Table::Callback => reads::<CallbackRow>(value),
-        Table::Unreached => reads::<UnreachedRow>(value),
-        Table::Hours => reads::<HoursRow>(value),
-        Table::Token => reads::<TokenRow>(value),
-        Table::User => reads::<UserRow>(value),
-        Table::Phone => reads::<PhoneRow>(value),
-        Table::Blocklist => reads::<BlockRow>(value),
-        Table::Outage => reads::<OutageRow>(value),
-        Table::Target => reads::<TargetRow>(value),
-        Table::Canary => reads::<CanaryRow>(value),
-        Table::FaxMail => reads::<FaxMailRow>(value),
-        Table::Forwarding => reads::<ForwardingRow>(value),
-        Table::Subscription => reads::<SubscriptionRow>(value),
-        Table::Message => reads::<MessageRow>(value),
-        Table::Campaign => reads::<CampaignRow>(value),
-        Table::Task => reads::<crate::outbound::task::Task>(value),
-        // Empty, or a time.
-        Table::TaskIndex => matches!(value.len(), 0 | 8),
-        Table::Compliance => reads::<crate::outbound::compliance::ComplianceRow>(value),
-        Table::Shift => reads::<crate::acd::shift::ShiftRow>(value),
-        Table::OptOut => reads::<crate::outbound::task::OptOut>(value),
-        Table::Progress => reads::<ProgressRow>(value),
-        Table::CaseSum => reads::<CaseSumRow>(value),
-        Table::Erasure | Table::Erased => reads::<ErasureRow>(value),
-        Table::Contact => reads::<ContactRow>(value),
-        Table::Statement => reads::<StatementRow>(value),
-        Table::Review => reads::<ReviewRow>(value),
-        Table::ReviewIndex => value.is_empty(),
-        Table::QualityScore => reads::<ScoreRow>(value),
-        Table::SamplingQuota => reads::<SamplingQuotaRow>(value),
-        Table::ClientStorage => reads::<ClientStorageRow>(value),
-        Table::Cdr => reads::<CdrRow>(value),
-        Table::CdrByCall => value.len() == 8,
-        Table::Customer => reads::<crate::crm::Customer>(value),
-        Table::CustomerByNumber
-        | Table::CustomerByName
-        | Table::RecordByCustomer
-        | Table::CaseIndex
-        | Table::HistoryByAge
-        | Table::CustomerBySegment => value.is_empty(),
-        // A way back is empty.
-        Table::Merged => value.is_empty() || reads::<crate::crm::MergedRow>(value),
-        Table::WebCallback => reads::<crate::acd::web_callback::WebCallbackLog>(value),
-        Table::Faq => reads::<FaqRow>(value),
-        Table::Standing => reads::<SortingRow>(value) || reads::<StandingCounts>(value),
-        Table::Record => reads::<crate::crm::Record>(value),
-        Table::Case => reads::<crate::crm::Case>(value),
-        Table::History => reads::<crate::crm::Version>(value),
-        Table::Interaction => reads::<crate::crm::Interaction>(value),
-        Table::CustomerImport => {
-            reads::<crate::crm::ImportRow>(value)
-                || reads::<crate::crm::Reject>(value)
-                || reads::<crate::crm::journal::JournalEntry>(value)
-                || reads::<crate::crm::journal::ImportRun>(value)
-        }
-        Table::Owed => reads::<crate::crm::Owed>(value),
-        Table::Interval => reads::<Tally>(value),
-        Table::IntervalOutcome => reads::<OutcomeTally>(value),
-        Table::Explanation => reads::<Explanation>(value),
-        Table::Audit => reads::<AuditRow>(value),
-        Table::Recording => reads::<RecordingRow>(value),
-        // Sealed, or bytes whose reader is elsewhere: the checksum is all there is.
-        Table::Reply | Table::Secret | Table::Queue | Table::Blob => true,
-    }
+    tables::declaration(table).is_readable(key, value)
 }
 
 /// Key of a tenant's secret for an extension, in [`Table::Secret`].
@@ -373,18 +232,15 @@ impl Writer<'_> {
                 (_, call.final_score) = call.review(&*self.rows);
                 self.put(Table::Training, &row.call.0.to_be_bytes(), &call);
             }
-            if let Some(transcript) = self.read::<TranscriptRow>(Table::Transcript, key) {
-                if let Some(job) = transcript.queue_key() {
-                    self.delete(Table::TranscriptQueue, &job);
-                }
-                self.delete(Table::Transcript, key);
-            }
+            // Sealed levels hash this before the tombstone.
+            self.delete_children(table, key, Some(Table::Transcript));
             if let Some(object) = row.archive {
                 self.tombstone(object.name);
             }
         }
-        if let Some(contact) = quality::Contact::stored_at(table, key) {
-            self.delete_reviews_of(contact);
+        // A conversation also leaves its table when it closes, so `delete_conversation` cascades.
+        if table != Table::Conversation {
+            self.delete_children(table, key, None);
         }
         self.note(0, table, key);
         if self.erases {
@@ -394,16 +250,14 @@ impl Writer<'_> {
         self.rows.delete(table, key);
     }
 
-    /// Deletes a contact's reviews, but not their scores.
-    pub(crate) fn delete_reviews_of(&mut self, contact: quality::Contact) {
-        for review in reviews_of(&*self.rows, contact) {
-            self.delete_review(&review);
-        }
-    }
-
-    pub(crate) fn delete_review(&mut self, review: &ReviewRow) {
-        for (table, key) in review.stored_rows() {
-            self.delete(table, &key);
+    /// Deletes the rows that cascade from a row: all, or only those of one table.
+    pub(crate) fn delete_children(&mut self, parent: Table, key: &[u8], only: Option<Table>) {
+        for (table, keys) in tables::children(parent) {
+            if only.is_none_or(|only| only == *table) {
+                for child in keys(&*self.rows, key) {
+                    self.delete(*table, &child);
+                }
+            }
         }
     }
 
@@ -499,26 +353,6 @@ impl State {
             wakes: &mut self.batch.wakes,
             erases: self.batch.erases,
         }
-    }
-}
-
-/// Rows read at once.
-pub(crate) const PAGE: usize = 1_024;
-
-/// Reads every row of a table.
-pub(crate) fn for_each<T: DeserializeOwned>(
-    rows: &dyn RowsRead,
-    table: Table,
-    mut take: impl FnMut(T),
-) {
-    let mut after: Option<Vec<u8>> = None;
-    loop {
-        let page = rows.scan(table, &[], after.as_deref(), PAGE);
-        let Some((last, _)) = page.last() else { break };
-        after = Some(last.clone());
-        page.iter()
-            .filter_map(|(_, value)| decode_row(value))
-            .for_each(&mut take);
     }
 }
 

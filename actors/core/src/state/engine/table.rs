@@ -13,11 +13,13 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::ports::{RowsRead, Table};
-use crate::state::engine::store::{Writer, for_each};
+use crate::scan::scan_all;
+use crate::state::engine::store::Writer;
+use crate::state::{State, decode_row};
 use crate::time::TimeShift;
 
 /// A kind of row that the state holds in memory.
-pub trait StateRow: Serialize + DeserializeOwned {
+pub trait StateRow: Serialize + DeserializeOwned + 'static {
     /// The key that tells it from the others of its kind.
     type Key: RowKey;
     /// Where it is stored.
@@ -26,6 +28,12 @@ pub trait StateRow: Serialize + DeserializeOwned {
     /// Its key.
     fn key(&self) -> Self::Key;
 
+    /// Its field of the state.
+    fn table(state: &State) -> &RowTable<Self>;
+
+    /// The same, to be changed.
+    fn table_mut(state: &mut State) -> &mut RowTable<Self>;
+
     /// Its key on disk.
     fn stored_key(&self) -> Vec<u8> {
         self.key().bytes()
@@ -33,7 +41,7 @@ pub trait StateRow: Serialize + DeserializeOwned {
 }
 
 /// The key of a kind of row.
-pub trait RowKey: Clone + Ord {
+pub trait RowKey: Clone + Ord + 'static {
     /// The key as it is written on disk.
     fn bytes(&self) -> Vec<u8>;
 }
@@ -123,6 +131,14 @@ impl<R: StateRow> RowTable<R> {
         Some(row)
     }
 
+    /// Replaces a row with one that the rules need not look at, or removes it.
+    pub(crate) fn replace_quietly(&mut self, key: &R::Key, new: Option<R>) {
+        match (new, self.get_mut_quietly(key)) {
+            (Some(new), Some(row)) => *row = new,
+            _ => drop(self.remove(key)),
+        }
+    }
+
     /// Lets the rules look at a row that has not changed itself.
     pub(crate) fn look_again(&mut self, key: &R::Key) {
         note(&mut self.fresh, key);
@@ -147,9 +163,9 @@ fn note<K: Clone + Ord>(changed: &mut BTreeSet<K>, key: &K) {
 
 impl<R: StateRow> Stored for RowTable<R> {
     fn load(&mut self, rows: &dyn RowsRead) {
-        for_each(rows, R::TABLE, |row: R| {
-            self.rows.insert(row.key(), row);
-        });
+        let stored = scan_all(rows, R::TABLE, Vec::new(), None)
+            .filter_map(|(_, value)| decode_row::<R>(&value));
+        self.rows.extend(stored.map(|row| (row.key(), row)));
     }
 
     fn forget_changes(&mut self) {

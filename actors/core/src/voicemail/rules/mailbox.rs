@@ -415,27 +415,6 @@ impl State {
         Ok(())
     }
 
-    /// Deletes messages whose days are over, a few at a time.
-    pub(crate) fn drop_old_messages(&mut self) {
-        let is_old = |row: &&MessageRow| {
-            let site = self.site(&row.tenant);
-            let days = site.map_or(limits::MAILBOX_DAYS, |site| site.mailboxes.days);
-            let since = if row.is_greeting {
-                row.removal.map(|removal| removal.at)
-            } else {
-                Some(row.left_at)
-            };
-            let id = (!row.is_greeting).then_some(row.id.0);
-            since.is_some_and(|since| {
-                self.retention_age(id, since) > u64::from(days) * limits::DAY_MS
-            })
-        };
-        let old = self.messages.values().filter(is_old);
-        let old = old.take(limits::RECORDS_PRUNED_PER_TICK);
-        let old: Vec<MessageKey> = old.map(MessageRow::key).collect();
-        old.iter().for_each(|key| self.drop_message(key));
-    }
-
     /// The voicemail and greetings that `site` would take out of use. Messages stay accessible while
     /// their extension or queue remains, even without a mailbox.
     pub fn orphaned_messages(&self, site: &Site) -> impl Iterator<Item = &MessageRow> {

@@ -1,0 +1,168 @@
+//! The tables of digital channels.
+
+#![allow(missing_docs, reason = "`contents` and `Table` describe each table")]
+
+use super::{Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
+use crate::acd::web_callback::WebCallbackLog;
+use crate::conversation::keys;
+use crate::conversation::sms::SmsPartsRow;
+use crate::conversation::{
+    AccountRow, AttachmentRow, Content, ConversationRow, Message, MessageId,
+};
+use crate::crm::ownership::Identity;
+use crate::encoding::decode;
+use crate::fax::FaxMailRow;
+use crate::ids::{AccountId, InteractionId};
+use crate::ports::Table;
+use crate::state::Of;
+
+register! {
+    CONVERSATION<ConversationRow, InteractionId> in conversations,
+    CLOSED_CONVERSATION,
+    CONVERSATION_MESSAGE,
+    CONVERSATION_DRAFT,
+    CONVERSATION_INDEX,
+    ATTACHMENT,
+    ATTACHMENT_CHUNK,
+    SMS_PARTS<SmsPartsRow, u64> in sms_parts,
+    ACCOUNT<AccountRow, Of<AccountId>> in accounts,
+    FAX_MAIL<FaxMailRow, u64> in fax_mail,
+    WEB_CALLBACK,
+}
+
+pub const CONVERSATION: Declaration<ConversationRow, InteractionId> = Declaration {
+    table: Table::Conversation,
+    level: 2,
+    contents: "Open conversations",
+    key: Key::memory(|row: &ConversationRow| row.id),
+    client: Client::Own(|_, row| row.client.clone()),
+    subject: Subject::Own(identity, Erasure::Delete),
+    parent: None,
+    retention: Retention::Until("closed"),
+};
+
+pub const CLOSED_CONVERSATION: Declaration<ConversationRow> = Declaration {
+    table: Table::ClosedConversation,
+    level: 2,
+    contents: "Closed conversations, from their closing",
+    key: Key::Disk(|row| keys::closed(row.id).to_vec()),
+    client: Client::Own(|_, row| row.client.clone()),
+    subject: Subject::Own(identity, Erasure::Delete),
+    parent: None,
+    retention: Retention::Rule(Period::Records),
+};
+
+pub const CONVERSATION_MESSAGE: Declaration<Message> = Declaration {
+    table: Table::ConversationMessage,
+    level: 2,
+    contents: "Messages and drafts of conversations",
+    key: Key::Disk(|row| keys::message_key(row.id)),
+    client: Client::Inherited,
+    subject: Subject::Inherited(Erasure::Redact),
+    parent: Some(|at, row| Some(at.conversation(row.id.conversation))),
+    retention: Retention::WithParent,
+};
+
+pub const CONVERSATION_DRAFT: Declaration<Content> = Declaration {
+    table: Table::ConversationDraft,
+    level: 2,
+    contents: "Messages and drafts of conversations",
+    key: Key::External,
+    client: Client::Inherited,
+    subject: Subject::Inherited(Erasure::Redact),
+    parent: Some(|at, _| Some(at.conversation(InteractionId(at.trailing_id()?)))),
+    retention: Retention::Cascade(&[(Table::Conversation, |_, key| vec![key.to_vec()])]),
+};
+
+pub const CONVERSATION_INDEX: Declaration<Option<MessageId>> = Declaration {
+    table: Table::ConversationIndex,
+    level: 2,
+    contents: "Indexes",
+    key: Key::Raw(|_, value| Some(decode(value).ok())),
+    client: Client::Inherited,
+    subject: Subject::Derived,
+    parent: Some(|at, message| Some(at.conversation(message.as_ref()?.conversation))),
+    retention: Retention::WithParent,
+};
+
+pub const ATTACHMENT: Declaration<AttachmentRow> = Declaration {
+    table: Table::Attachment,
+    level: 2,
+    contents: "Attachments of conversations; uploads without one expire after a day",
+    key: Key::Disk(|row| row.file.id.0.to_be_bytes().to_vec()),
+    client: Client::Inherited,
+    subject: Subject::Inherited(Erasure::WithParent),
+    parent: Some(|at, row| Some(at.conversation(row.conversation?))),
+    retention: Retention::WithParent,
+};
+
+pub const ATTACHMENT_CHUNK: Declaration<()> = Declaration {
+    table: Table::AttachmentChunk,
+    level: 2,
+    contents: "Content of attachments",
+    key: Key::Raw(|_, _| Some(())),
+    client: Client::Inherited,
+    subject: Subject::Derived,
+    parent: Some(|at, _| Some((Table::Attachment, at.key.get(..8)?.to_vec()))),
+    retention: Retention::WithParent,
+};
+
+pub const SMS_PARTS: Declaration<SmsPartsRow, u64> = Declaration {
+    table: Table::SmsParts,
+    level: 2,
+    contents: "Parts of inbound SMS",
+    key: Key::memory(|row: &SmsPartsRow| row.id),
+    client: Client::Own(|at, row| at.account_client(&row.envelope.account)),
+    subject: Subject::Own(
+        |_, row| Identity::new(&row.tenant, None).at([&row.envelope.from]),
+        Erasure::Delete,
+    ),
+    parent: None,
+    retention: Retention::Until("the reassembly timeout"),
+};
+
+pub const ACCOUNT: Declaration<AccountRow, Of<AccountId>> = Declaration {
+    table: Table::Account,
+    level: 2,
+    contents: "Cursors and counters of channel accounts",
+    key: Key::memory(|row: &AccountRow| (row.tenant.clone(), row.id.clone())),
+    client: Client::Own(|at, row| at.account_client(&row.id)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Forever,
+};
+
+pub const FAX_MAIL: Declaration<FaxMailRow, u64> = Declaration {
+    table: Table::FaxMail,
+    level: 2,
+    contents: "Pending fax e-mails",
+    key: Key::memory(|row: &FaxMailRow| row.id.0),
+    client: Client::Inherited,
+    subject: Subject::None,
+    parent: Some(|at, row| Some(at.conversation(row.id))),
+    retention: Retention::Until("sent"),
+};
+
+pub const WEB_CALLBACK: Declaration<WebCallbackLog> = Declaration {
+    table: Table::WebCallback,
+    level: 2,
+    contents: "Web callback rate limits, with 16-bit hashes of numbers",
+    key: Key::External,
+    client: Client::Own(|at, _| at.account_client(&at.name(1)?.into())),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("a request on a later day"),
+};
+
+fn identity(_: &Context<'_>, row: &ConversationRow) -> Identity {
+    let mut identity = Identity::new(&row.tenant, row.customer.as_ref());
+    // Bare digits may be a messenger's user ID.
+    let address = Some(&row.party.address).filter(|address| address.contains(['@', '+']));
+    for address in address.into_iter().chain([&row.party.claimed]) {
+        match address.contains('@') {
+            true => identity.emails.push(address.to_lowercase()),
+            false => identity.numbers.push(address.clone()),
+        }
+    }
+    identity
+}

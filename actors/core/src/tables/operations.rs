@@ -1,0 +1,256 @@
+//! The tables of the cluster, its configuration, access control and logs.
+
+#![allow(missing_docs, reason = "`contents` and `Table` describe each table")]
+
+use std::net::IpAddr;
+
+use super::{Client, Context, Declaration, Erasure, Key, Period, Retention, Subject};
+use crate::call::cdr::record_of;
+use crate::clients::storage::ClientStorageRow;
+use crate::cluster::address::{AddressRow, NodeRow};
+use crate::cluster::meta::{META_KEY, MetaRow};
+use crate::encoding::decode;
+use crate::ids::{ClientName, NodeId, TokenId, mint};
+use crate::limits;
+use crate::operations::alarm::AcknowledgementRow;
+use crate::operations::condition::Condition;
+use crate::operations::dead_letter::{DeadLetterRow, Delivery};
+use crate::operations::event::{EventRow, Value, event_position};
+use crate::operations::progress::{Duty, ProgressRow};
+use crate::operations::quarantine::QuarantineRow;
+use crate::operations::removed::RemovedRow;
+use crate::ports::Table;
+use crate::security::access::{AuditRow, TokenRow};
+use crate::security::ban::{BanKey, BanRow};
+use crate::security::user::UserRow;
+use crate::state::engine::compare::CompareRow;
+use crate::state::engine::store::{site_key, timer_of};
+use crate::state::{Deadline, Of, SiteRow};
+
+register! {
+    META,
+    NODE<NodeRow, NodeId> in nodes,
+    ADDRESS<AddressRow, IpAddr> in addresses,
+    BLOB,
+    PROGRESS<ProgressRow, Of<Duty>> in progress,
+    ALARM<Condition, (String, String)> in alarms,
+    ACKNOWLEDGEMENT<AcknowledgementRow, String> in acknowledgements,
+    QUARANTINE<QuarantineRow, String> in quarantine,
+    SITE,
+    REMOVED<RemovedRow, u64> in removed,
+    TIMER,
+    REPLY,
+    EVENT,
+    AUDIT,
+    DEAD_LETTER<DeadLetterRow, u64> in dead_letters,
+    CLIENT_STORAGE,
+    TOKEN<TokenRow, TokenId> in tokens,
+    USER<UserRow, String> in users,
+    SECRET,
+    BAN<BanRow, BanKey> in bans,
+}
+
+pub const META: Declaration<()> = Declaration::system(
+    Table::Meta,
+    1,
+    Key::Raw(|key, value| match key == META_KEY {
+        true => decode::<MetaRow>(value).map(drop).ok(),
+        false => decode::<CompareRow>(value).map(drop).ok(),
+    }),
+);
+
+pub const NODE: Declaration<NodeRow, NodeId> =
+    Declaration::system(Table::Node, 1, Key::memory(|row: &NodeRow| row.id));
+
+pub const ADDRESS: Declaration<AddressRow, IpAddr> = Declaration::system(
+    Table::Address,
+    1,
+    Key::memory(|row: &AddressRow| row.address),
+);
+
+pub const BLOB: Declaration<()> = Declaration::system(Table::Blob, 1, Key::Raw(|_, _| Some(())));
+
+pub const PROGRESS: Declaration<ProgressRow, Of<Duty>> =
+    Declaration::system(Table::Progress, 1, Key::memory(ProgressRow::key));
+
+pub const ALARM: Declaration<Condition, (String, String)> = Declaration::system(
+    Table::Alarm,
+    2,
+    Key::memory(|row: &Condition| (row.code.clone(), row.key.clone())),
+);
+
+pub const ACKNOWLEDGEMENT: Declaration<AcknowledgementRow, String> = Declaration::system(
+    Table::Acknowledgement,
+    2,
+    Key::memory(|row: &AcknowledgementRow| row.code.clone()),
+);
+
+pub const QUARANTINE: Declaration<QuarantineRow, String> = Declaration::system(
+    Table::Quarantine,
+    3,
+    Key::memory(|row: &QuarantineRow| row.kind.clone()),
+);
+
+pub const SITE: Declaration<SiteRow> = Declaration {
+    table: Table::Site,
+    level: 1,
+    contents: "Site file versions, with their audio files",
+    key: Key::Disk(|row| site_key(&row.site.tenant, row.version)),
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Forever,
+};
+
+pub const REMOVED: Declaration<RemovedRow, u64> = Declaration {
+    table: Table::Removed,
+    level: 2,
+    contents: "Settings, users and tokens of removed site objects, for a rollback",
+    key: Key::memory(|row: &RemovedRow| row.id),
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Swept(Period::Fixed(limits::REMOVED_KEPT_MS), |age, row| {
+        age.since(None, None, row.removal.at)
+    }),
+};
+
+pub const TIMER: Declaration<Deadline> = Declaration {
+    table: Table::Timer,
+    level: 1,
+    contents: "Deadlines",
+    key: Key::Raw(|key, value| Some(timer_of(key).filter(|_| value.is_empty())?.1)),
+    client: Client::None,
+    subject: Subject::Derived,
+    parent: None,
+    retention: Retention::Until("due"),
+};
+
+pub const REPLY: Declaration<()> = Declaration {
+    table: Table::Reply,
+    level: 1,
+    contents: "Replies to the latest commands, for retries",
+    key: Key::Raw(|_, _| Some(())),
+    client: Client::None,
+    subject: Subject::Derived,
+    parent: None,
+    retention: Retention::Until("replaced"),
+};
+
+pub const EVENT: Declaration<EventRow> = Declaration {
+    table: Table::Event,
+    level: 1,
+    contents: "Events, with numbers, help requests and supervisor messages",
+    key: Key::Raw(|key, value| event_position(key).and(decode(value).ok())),
+    client: Client::Own(event_client),
+    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.in_event(value))),
+    parent: None,
+    retention: Retention::Swept(Period::Fixed(limits::EVENTS_KEPT_MS), |age, row| {
+        let id = event_position(age.key).map(|(index, _)| mint(index, u16::MAX));
+        age.since(None, id, row.at)
+    }),
+};
+
+pub const AUDIT: Declaration<AuditRow> = Declaration {
+    table: Table::Audit,
+    level: 1,
+    contents: "Audit log",
+    key: Key::External,
+    client: Client::None,
+    subject: Subject::Mentioned(Erasure::Custom(|person, _, value| person.in_audit(value))),
+    parent: None,
+    retention: Retention::AppendOnly(Period::Records, |age, row| {
+        age.since(
+            None,
+            age.key.first_chunk().copied().map(u64::from_be_bytes),
+            row.at,
+        )
+    }),
+};
+
+pub const DEAD_LETTER: Declaration<DeadLetterRow, u64> = Declaration {
+    table: Table::DeadLetter,
+    level: 2,
+    contents: "Dead letters of webhooks and CRM write-backs",
+    key: Key::memory(|row: &DeadLetterRow| row.id),
+    client: Client::Own(|at, row| match &row.delivery {
+        Delivery::Event { client, event, .. } => client.clone().or_else(|| event_client(at, event)),
+        Delivery::Call { call, .. } => record_of(at.rows, *call)?.client,
+    }),
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.in_dead_letter(row))),
+    parent: None,
+    retention: Retention::Swept(Period::Records, |age, row| {
+        age.since(Some(&row.tenant), None, row.at)
+    }),
+};
+
+pub const CLIENT_STORAGE: Declaration<ClientStorageRow> = Declaration {
+    table: Table::ClientStorage,
+    level: 2,
+    contents: "Clients' storage use",
+    key: Key::External,
+    client: Client::Own(|at, _| at.name(1).map(ClientName::from)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("replaced"),
+};
+
+pub const TOKEN: Declaration<TokenRow, TokenId> = Declaration {
+    table: Table::Token,
+    level: 1,
+    contents: "Tokens and sessions",
+    key: Key::memory(|row: &TokenRow| row.id),
+    client: Client::Own(|_, row| row.spec.client.clone()),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("they expire or are revoked"),
+};
+
+pub const USER: Declaration<UserRow, String> = Declaration {
+    table: Table::User,
+    level: 2,
+    contents: "Users, with their last login",
+    key: Key::memory(|row: &UserRow| row.access.name.clone()),
+    client: Client::Own(|_, row| row.access.client.clone()),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("removed"),
+};
+
+pub const SECRET: Declaration<()> = Declaration {
+    table: Table::Secret,
+    level: 1,
+    contents: "Passwords and keys",
+    key: Key::Raw(|_, _| Some(())),
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("their extension, phone, trunk or account is removed"),
+};
+
+pub const BAN: Declaration<BanRow, BanKey> = Declaration {
+    table: Table::Ban,
+    level: 1,
+    contents: "Banned IP addresses",
+    key: Key::memory(BanRow::key),
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("the ban ends"),
+};
+
+fn event_client(at: &Context<'_>, row: &EventRow) -> Option<ClientName> {
+    let field = |wanted: &str| match &row.fields.iter().find(|(name, _)| name == wanted)?.1 {
+        Value::Text(text) => Some(text.as_str()),
+        Value::Number(_) | Value::Absent => None,
+    };
+    let of_call = || {
+        let (table, key) = at.call(row.entity.parse().ok()?);
+        super::declaration(table).client(at, &at.rows.get(table, &key)?)
+    };
+    field("client")
+        .map(ClientName::from)
+        .or_else(|| at.queue_client(&field("queue")?.into()))
+        .or_else(|| at.campaign_client(&field("campaign")?.into()))
+        .or_else(of_call)
+}

@@ -1,0 +1,166 @@
+//! The tables of extensions, phones, voicemail and trunks.
+
+#![allow(missing_docs, reason = "`contents` and `Table` describe each table")]
+
+use super::{Age, Client, Declaration, Erasure, Key, Period, Retention, Subject};
+use crate::crm::ownership::Identity;
+use crate::ids::{Extension, HoursName, Mac, TrunkName};
+use crate::pbx::blocklist::BlockRow;
+use crate::pbx::business_hours::HoursRow;
+use crate::pbx::forwarding::ForwardingRow;
+use crate::pbx::phone::{FailingRow, PhoneName};
+use crate::pbx::provisioning::PhoneRow;
+use crate::pbx::registration::RegistrationRow;
+use crate::pbx::subscription::{SubscriptionKey, SubscriptionRow};
+use crate::ports::Table;
+use crate::security::spending::{Payer, SpendingRow};
+use crate::security::usage::UsageRow;
+use crate::site::MailboxOwner;
+use crate::state::Of;
+use crate::trunk::TrunkRow;
+use crate::voicemail::mailbox::{MessageKey, MessageRow};
+
+register! {
+    REGISTRATION<RegistrationRow, Of<Extension>> in registrations,
+    SUBSCRIPTION<SubscriptionRow, SubscriptionKey> in subscriptions,
+    FORWARDING<ForwardingRow, Of<Extension>> in forwarding,
+    USAGE<UsageRow, Of<Extension>> in usage,
+    PHONE<PhoneRow, Mac> in phones,
+    MESSAGE<MessageRow, MessageKey> in messages,
+    BLOCKLIST<BlockRow, (String, String)> in blocklist,
+    SPENDING<SpendingRow, Of<Payer>> in spending,
+    TRUNK<TrunkRow, Of<TrunkName>> in trunks,
+    FAILING<FailingRow, Of<PhoneName>> in failing,
+    HOURS<HoursRow, Of<HoursName>> in hours,
+}
+
+pub const REGISTRATION: Declaration<RegistrationRow, Of<Extension>> = Declaration {
+    table: Table::Registration,
+    level: 1,
+    contents: "Registrations and BLF subscriptions, with IP addresses",
+    key: Key::memory(|row: &RegistrationRow| (row.tenant.clone(), row.extension.clone())),
+    client: Client::Own(|at, row| at.extension_client(&row.extension)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("they expire"),
+};
+
+pub const SUBSCRIPTION: Declaration<SubscriptionRow, SubscriptionKey> = Declaration {
+    table: Table::Subscription,
+    level: 1,
+    contents: "Registrations and BLF subscriptions, with IP addresses",
+    key: Key::memory(SubscriptionRow::key),
+    client: Client::Own(|at, row| at.extension_client(&row.by)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("they expire"),
+};
+
+pub const FORWARDING: Declaration<ForwardingRow, Of<Extension>> = Declaration {
+    table: Table::Forwarding,
+    level: 1,
+    contents: "Call forwarding, and the countries that an extension has called",
+    key: Key::memory(|row: &ForwardingRow| (row.tenant.clone(), row.extension.clone())),
+    client: Client::Own(|at, row| at.extension_client(&row.extension)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("the extension is removed"),
+};
+
+pub const USAGE: Declaration<UsageRow, Of<Extension>> = Declaration {
+    table: Table::Usage,
+    level: 1,
+    contents: "Call forwarding, and the countries that an extension has called",
+    key: Key::memory(|row: &UsageRow| (row.tenant.clone(), row.extension.clone())),
+    client: Client::Own(|at, row| at.extension_client(&row.extension)),
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("the extension is removed"),
+};
+
+pub const PHONE: Declaration<PhoneRow, Mac> = Declaration {
+    table: Table::Phone,
+    level: 1,
+    contents: "Provisioned phones, with their labels",
+    key: Key::memory(|row: &PhoneRow| row.spec.mac),
+    client: Client::None,
+    subject: Subject::None,
+    parent: None,
+    retention: Retention::Until("removed"),
+};
+
+pub const MESSAGE: Declaration<MessageRow, MessageKey> = Declaration {
+    table: Table::Message,
+    level: 1,
+    contents: "Voicemail, with the caller's number and name",
+    key: Key::memory(MessageRow::key),
+    client: Client::Own(
+        |at, row| match &at.site.mailboxes.all.get(&row.mailbox)?.owner {
+            MailboxOwner::Extension(extension) => at.extension_client(extension),
+            MailboxOwner::Queue(queue) => at.queue_client(queue),
+        },
+    ),
+    subject: Subject::Own(
+        |_, row| match row.is_message() {
+            true => Identity::new(&row.tenant, row.customer.as_ref()).caller(&row.from),
+            false => Identity::new(&row.tenant, None),
+        },
+        Erasure::Delete,
+    ),
+    parent: None,
+    retention: Retention::Swept(Period::Mailbox, |age, row| {
+        let (id, at) = match (row.is_greeting, row.removal) {
+            (false, _) => (Some(row.id.0), row.left_at),
+            (true, Some(removal)) => (None, removal.at),
+            (true, None) => return Age::Skipped,
+        };
+        age.since(Some(&row.tenant), id, at).unordered()
+    }),
+};
+
+pub const BLOCKLIST: Declaration<BlockRow, (String, String)> = Declaration {
+    table: Table::Blocklist,
+    level: 2,
+    contents: "Blocklist entries and their reasons",
+    key: Key::memory(|row: &BlockRow| BlockRow::key_of(&row.tenant, &row.pattern)),
+    client: Client::None,
+    subject: Subject::Own(
+        |_, row| Identity::new(&row.tenant, None).at([&row.pattern]),
+        Erasure::Keep,
+    ),
+    parent: None,
+    retention: Retention::Until("`strowger blocklist remove`"),
+};
+
+pub const SPENDING: Declaration<SpendingRow, Of<Payer>> = Declaration {
+    table: Table::Spending,
+    level: 1,
+    contents: "Spending, with the latest calls that a limit has blocked",
+    key: Key::memory(|row: &SpendingRow| (row.tenant.clone(), row.payer.clone())),
+    client: Client::Own(|at, row| match &row.payer {
+        Payer::Client(client) => Some(client.clone()),
+        Payer::Extension(extension) => at.extension_client(extension),
+        Payer::Trunk(_) => None,
+    }),
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| person.in_spending(row))),
+    parent: None,
+    retention: Retention::Until("replaced"),
+};
+
+pub const TRUNK: Declaration<TrunkRow, Of<TrunkName>> = Declaration::system(
+    Table::Trunk,
+    1,
+    Key::memory(|row: &TrunkRow| (row.tenant.clone(), row.name.clone())),
+);
+
+pub const FAILING: Declaration<FailingRow, Of<PhoneName>> = Declaration::system(
+    Table::Failing,
+    1,
+    Key::memory(|row: &FailingRow| (row.tenant.clone(), row.phone.clone())),
+);
+
+pub const HOURS: Declaration<HoursRow, Of<HoursName>> = Declaration::system(
+    Table::Hours,
+    1,
+    Key::memory(|row: &HoursRow| (row.tenant.clone(), row.times.name.clone())),
+);
