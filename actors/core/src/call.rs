@@ -44,7 +44,7 @@ use crate::ids::{
 use crate::ivr::flow::MenuVisit;
 use crate::outbound::task::CallTask;
 use crate::pbx::ring_group::GroupRing;
-use crate::pbx::transfer::Transfer;
+use crate::pbx::transfer::{ReceivingAgent, Transfer};
 use crate::recording::Recording;
 use crate::srtp::MediaKind;
 use crate::statistics::counted::Counted;
@@ -559,6 +559,9 @@ pub struct CallRow {
     /// It is an outbound fax, which has no caller's leg.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub sends_fax: bool,
+    /// The agents besides `agent` who are talking with the customer; at most one for each live leg.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub receivers: Vec<ReceivingAgent>,
 }
 
 impl CallRow {

@@ -7,6 +7,7 @@
 //! domains, each with its rows at the top, its `rules`, and its call `stages`. Rows never import from rules or stages.
 
 pub mod acd;
+pub mod attribution;
 pub mod call;
 pub mod clients;
 pub mod cluster;

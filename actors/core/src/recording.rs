@@ -135,6 +135,9 @@ pub struct RecordingRow {
     /// All queues whose talks are heard in it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queues: BTreeSet<QueueName>,
+    /// The one of them that the call belongs to only through its campaign.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub campaign_queue: Option<QueueName>,
     /// The agents who talked.
     pub agents: BTreeSet<AgentId>,
     /// When it began.
@@ -212,6 +215,7 @@ impl RecordingRow {
             to: call.to.clone(),
             queue: None,
             queues: BTreeSet::new(),
+            campaign_queue: None,
             agents: BTreeSet::new(),
             began_at: spoken.since,
             ended_at,
@@ -236,10 +240,11 @@ impl RecordingRow {
 
     /// The row of the recording that a call has.
     pub(crate) fn of(call: &CallRow, ended_at: Option<TimeMs>) -> Option<Self> {
-        let talks = || call.transfers.iter().filter_map(|one| one.talk.as_ref());
-        let own = call.visit.as_ref().map(|visit| &visit.queue);
-        let before = talks().rev().find_map(|talk| talk.queue.as_ref());
-        let agents = talks().filter_map(|talk| talk.agent.as_ref());
+        let attribution = call.attribution();
+        let campaign_queue = attribution.campaign_queue.filter(|queue| {
+            call.recording.queues.contains(*queue)
+                && attribution.routed_queues().all(|routed| routed != *queue)
+        });
         let (from, to) = call.ends();
         Some(Self {
             id: call.recording.id?,
@@ -247,13 +252,10 @@ impl RecordingRow {
             tenant: call.tenant.clone(),
             from: from.to_owned(),
             to: to.to_owned(),
-            queue: own.or(before).cloned(),
+            queue: attribution.queue().cloned(),
             queues: call.recording.queues.clone(),
-            agents: agents
-                .chain(&call.agent)
-                .chain(&call.placed_by)
-                .cloned()
-                .collect(),
+            campaign_queue: campaign_queue.cloned(),
+            agents: attribution.primary_agents().cloned().collect(),
             began_at: call.recording.began_at,
             ended_at,
             is_held: false,

@@ -163,6 +163,7 @@ mod tests {
             copies: BTreeSet::from([NodeId(1)]),
             samples: 9,
             is_message: false,
+            campaign_queue: None,
             training: None,
             archive: None,
             answers: None,

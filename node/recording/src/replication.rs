@@ -481,6 +481,7 @@ mod tests {
             copies: copies.iter().copied().map(NodeId).collect(),
             samples: 100,
             is_message: false,
+            campaign_queue: None,
             training: None,
             archive: None,
             answers: None,

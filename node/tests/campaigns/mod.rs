@@ -1,6 +1,8 @@
 //! Campaigns over the real interface, with the example of their page: a trial, a list, a call, and a customer who says
 //! no.
 
+mod attribution;
+
 use serde_json::{Value, json};
 
 use super::access::AT_WORK;
@@ -40,6 +42,11 @@ async fn put(bench: &Bench, path: &str, wish: Value) {
 
 /// The company of the page, with a customer who has had a heat pump for two years, and one with another thing.
 async fn exchange() -> Bench {
+    exchange_with("").await
+}
+
+/// The same, with `more` appended to the campaign's section.
+async fn exchange_with(more: &str) -> Bench {
     let bench = bench().await;
     let (_, example) = PAGE
         .split_once("```toml\n")
@@ -48,7 +55,7 @@ async fn exchange() -> Bench {
     assert!(example.contains(SEASON), "{example}");
     // Its customers live in Germany.
     let own = SITE.replace("[tenant]\n", "[tenant]\ncountries = [\"DE\"]\n");
-    let site = format!("{own}{AT_PHONE}{}", example.replace(SEASON, ""));
+    let site = format!("{own}{AT_PHONE}{}{more}", example.replace(SEASON, ""));
     let applied = upload(&site, &[], false);
     let (status, _, text) = bench.ask("POST", "/v1/site", Some(&applied)).await;
     assert_eq!(status, 200, "{text}");

@@ -223,8 +223,9 @@ async fn attempt(
     recording: &RecordingRow,
     done: &mut Vec<Utterance>,
 ) -> Result<(), Failure> {
+    let by_client = context.state.read().has_level(3);
     let change = if site
-        .transcription_for(recording)
+        .transcription_for(recording, by_client)
         .is_some_and(|current| current == name)
     {
         let endpoint = Endpoint::new(context, &site, name).map_err(Failure::Endpoint)?;

@@ -200,7 +200,18 @@ impl World {
             .flat_map(|call| call.legs.iter().filter(|leg| leg.is_live()))
             .map(|leg| leg.id)
             .collect();
-        self.look_at_phones(&live, &mut found);
+        // Unlike an offer, a transfer may ring a busy agent's second line.
+        let second_lines = state
+            .calls
+            .values()
+            .flat_map(|call| {
+                call.legs
+                    .iter()
+                    .filter(move |leg| call.transfers.iter().any(|one| leg.id > one.leg))
+                    .map(|leg| leg.id)
+            })
+            .collect();
+        self.look_at_phones(&live, &second_lines, &mut found);
         if let Some(due) = state.next_deadline()
             && due.0 + 1_000
                 < state
@@ -263,7 +274,12 @@ impl World {
         }
     }
 
-    fn look_at_phones(&self, live: &BTreeSet<LegId>, found: &mut Found) {
+    fn look_at_phones(
+        &self,
+        live: &BTreeSet<LegId>,
+        second_lines: &BTreeSet<LegId>,
+        found: &mut Found,
+    ) {
         let mut at: BTreeMap<&str, BTreeSet<LegId>> = BTreeMap::new();
         for (number, far) in self.fars.iter().filter(|(_, far)| far.is_live()) {
             let known = far.leg.is_some_and(|leg| live.contains(&leg));
@@ -275,6 +291,7 @@ impl World {
             }
             if far.phone.contains("agent")
                 && let Some(leg) = far.leg
+                && !second_lines.contains(&leg)
             {
                 at.entry(&far.phone).or_default().insert(leg);
             }

@@ -1,5 +1,5 @@
 //! Properties of calls in which two parties talk: a talk goes on with the same agent until one
-//! of the two hangs up, and no node loses its calls while it may still act.
+//! of the two hangs up or transfers, and no node loses its calls while it may still act.
 //!
 //! They are checked when an entry is applied for the first time, on any node.
 
@@ -20,17 +20,20 @@ pub struct Talks {
     bridged: BTreeMap<CallId, (LegId, LegId)>,
     /// Calls that an operator or the quarantine has ended.
     pub hung_up: BTreeSet<CallId>,
+    /// Calls that the current entry transfers.
+    transferred: BTreeSet<CallId>,
 }
 
 impl World {
     /// A command of an entry has been applied.
     pub fn note_command(&mut self, command: &Command) {
-        if let Command::Act {
-            action: Action::Hangup { call },
-            ..
-        } = command
-        {
+        let Command::Act { action, .. } = command else {
+            return;
+        };
+        if let Action::Hangup { call } = action {
             self.checks.talks.hung_up.insert(*call);
+        } else if let Action::Transfer { call, .. } = action {
+            self.checks.talks.transferred.insert(*call);
         }
     }
 
@@ -46,6 +49,7 @@ impl World {
     /// Checks the talks that an entry has changed.
     pub fn check_talks(&mut self, index: u64, state: &State) {
         let before = std::mem::take(&mut self.checks.talks.bridged);
+        let transferred = std::mem::take(&mut self.checks.talks.transferred);
         let mut after = BTreeMap::new();
         for call in state.calls.values() {
             if let (Stage::Bridged(Bridged { far }), Some(caller)) = (&call.stage, call.caller()) {
@@ -55,6 +59,8 @@ impl World {
         for (call, legs) in before {
             match after.get(&call) {
                 Some(now) if *now == legs => {}
+                _ if transferred.contains(&call)
+                    && state.calls.get(&call).is_some_and(|row| !row.is_over()) => {}
                 Some((_, far)) => {
                     let why = format!("entry {index}: {call} talks to {far} after {}", legs.1);
                     self.broken("one-agent", why);

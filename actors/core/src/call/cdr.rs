@@ -1,5 +1,7 @@
 //! The record of a call that has ended, with every leg.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::acd::outage::OutageHeard;
@@ -9,7 +11,7 @@ use crate::call::data::Variables;
 use crate::call::segment::Segment;
 use crate::call::{CallRow, Cause, Disposition, Exit, Forwarded, LegRole, LegRow};
 use crate::crm::Direction;
-use crate::desktop::notes::{ChosenOutcome, Summary};
+use crate::desktop::notes::{ChosenOutcome, NONE_GIVEN, Summary};
 use crate::encoding::decode_row;
 use crate::ids::{
     AgentId, CallId, CdrId, ClientName, CustomerId, NodeId, QueueName, RecordingId, TenantId,
@@ -22,7 +24,6 @@ use crate::pbx::transfer::{Talk, Transfer};
 use crate::ports::{RowsRead, Table};
 use crate::site::Script;
 use crate::statistics::counted::{Counted, CountedOutcome};
-use crate::statistics::tally::Fact;
 use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
@@ -195,6 +196,13 @@ pub struct CdrRow {
     /// When it was committed, if the call was connected without quorum.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub committed_at: Option<TimeMs>,
+    /// The queue of its campaign. Unlike `task`, it survives erasure.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub campaign_queue: Option<QueueName>,
+    /// Those of its queues that had no client. Outcomes there, or outside any queue, count directly for the call's
+    /// client. `None` without a client, and below feature level 3, where they do not.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub unowned_queues: Option<BTreeSet<QueueName>>,
 }
 
 impl CdrRow {
@@ -303,6 +311,8 @@ impl CdrRow {
             has_outcome_per_agent: false,
             is_withheld: false,
             committed_at: None,
+            campaign_queue: call.attribution().campaign_queue.cloned(),
+            unowned_queues: None,
         }
     }
 
@@ -404,37 +414,18 @@ impl CdrRow {
         self.transfers.iter().filter_map(|one| one.talk.as_ref())
     }
 
-    /// The agents who placed or answered the call. One may occur twice.
-    pub fn agents(&self) -> impl Iterator<Item = &AgentId> {
-        let placed = self
-            .counted
-            .iter()
-            .filter(|one| matches!(one.fact, Fact::Outbound { .. }));
-        let placed = placed.filter_map(|one| one.agent.as_ref());
-        let earlier = self.talks().filter_map(|talk| talk.agent.as_ref());
-        placed.chain(earlier).chain(&self.agent)
-    }
-
-    /// The queues in which its caller was.
-    pub fn queues(&self) -> impl Iterator<Item = &QueueName> {
-        let talks = self.talks().filter_map(|talk| talk.queue.as_ref());
-        let left = self.exits.iter().map(|exit| &exit.queue);
-        let outage = self.outage.as_ref().and_then(|heard| heard.queue.as_ref());
-        self.queue
-            .iter()
-            .chain(talks)
-            .chain(left)
-            .chain(outage.filter(|_| self.queue.is_none()))
-    }
-
     /// The outcomes that count and are billed, oldest first: each agent's last one. One that a supervisor
     /// sets for the whole call replaces them all.
     pub fn final_outcomes(&self) -> Vec<&ChosenOutcome> {
         let mut outcomes: Vec<&ChosenOutcome> = Vec::new();
         for new in &self.summary.outcomes {
             outcomes.retain(|old| {
-                let agents = old.agent.as_ref().zip(new.agent.as_ref());
-                self.has_outcome_per_agent && agents.is_some_and(|(old, new)| old != new)
+                let agents = old.owner().zip(new.agent.as_ref());
+                // `none given` is listed before outcomes that are older than it.
+                let is_newer =
+                    new.credited_to.is_some() && old.name == NONE_GIVEN && old.at > new.at;
+                is_newer
+                    || self.has_outcome_per_agent && agents.is_some_and(|(old, new)| old != new)
             });
             outcomes.push(new);
         }
@@ -449,18 +440,6 @@ impl CdrRow {
             .collect()
     }
 
-    /// The queue for which an agent last answered the call, directly or by taking over from a colleague.
-    pub(crate) fn queue_of(&self, agent: &AgentId) -> Option<&QueueName> {
-        let answers = self
-            .counted
-            .iter()
-            .filter(|one| matches!(one.fact, Fact::Answered { .. }));
-        let mut earlier = answers
-            .rev()
-            .skip_while(|one| one.agent.as_ref() != Some(agent));
-        earlier.find_map(|one| one.queue.as_ref())
-    }
-
     pub(crate) fn counted_outcome(&self, chosen: &ChosenOutcome) -> Option<CountedOutcome> {
         let talks = || self.talks().filter(|talk| talk.answered_at.is_some());
         let is_answered = self.answered_at.is_some();
@@ -468,12 +447,22 @@ impl CdrRow {
         let agent = agent.or_else(|| talks().filter_map(|talk| talk.agent.as_ref()).last());
         let queue = self.queue.as_ref().filter(|_| is_answered);
         let queue = queue.or_else(|| talks().filter_map(|talk| talk.queue.as_ref()).last());
-        let own = chosen.agent.as_ref().filter(|_| self.has_outcome_per_agent);
-        let queue = own.map_or(queue, |agent| self.queue_of(agent));
+        let own = chosen.owner().filter(|_| self.has_outcome_per_agent);
+        let attribution = self.attribution();
+        let queue = own.map_or(queue.or(attribution.campaign_queue), |agent| {
+            attribution.queue_of(agent)
+        });
+        // Statements bill only the outcomes of connected calls.
+        let is_connected = self.first_answered_at().is_some();
+        let queue = queue.filter(|_| is_connected || self.campaign_queue.is_none());
+        let is_direct = self.unowned_queues.as_ref().is_some_and(|unowned| {
+            is_connected && queue.is_none_or(|queue| unowned.contains(queue))
+        });
         Some(CountedOutcome {
             name: chosen.name.clone(),
-            agent: chosen.agent.as_ref().or(agent)?.clone(),
+            agent: chosen.owner().or(agent)?.clone(),
             queue: queue.cloned(),
+            client: attribution.client.filter(|_| is_direct).cloned(),
         })
     }
 

@@ -135,7 +135,7 @@ impl Interaction {
             },
             direction: cdr.direction,
             call: Some(cdr.call),
-            queue: cdr.queue.clone(),
+            queue: cdr.attribution().queue().cloned(),
             agent: cdr.agent.clone(),
             disposition: cdr.disposition,
             wait_ms: cdr.wait_ms().unwrap_or(0),

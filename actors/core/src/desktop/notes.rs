@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::attribution::Attribution;
 use crate::crm::OfferResult;
 use crate::ids::AgentId;
 use crate::limits;
@@ -24,6 +25,16 @@ pub struct ChosenOutcome {
     pub by: String,
     /// When it was chosen.
     pub at: TimeMs,
+    /// For an outcome of the whole call, the agent who had the call then, or had it last.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub credited_to: Option<AgentId>,
+}
+
+impl ChosenOutcome {
+    /// The agent for whom it counts. No other agent's choice replaces it.
+    pub fn owner(&self) -> Option<&AgentId> {
+        self.agent.as_ref().or(self.credited_to.as_ref())
+    }
 }
 
 /// A note on a call.
@@ -147,6 +158,8 @@ pub struct Summary {
 pub enum Written {
     /// Another outcome.
     Outcome(ChosenOutcome),
+    /// [`NONE_GIVEN`]. It is listed first, so that it never replaces a chosen outcome.
+    MissingOutcome(ChosenOutcome),
     /// A note, in the place of the one that the same agent has written. An empty one removes that.
     Note(TalkNote),
     /// The answer to the offer, in the place of the one before.
@@ -161,8 +174,11 @@ impl Summary {
     pub fn write(&mut self, entry: Written) -> bool {
         match entry {
             Written::Outcome(outcome) => {
-                let is_same =
-                    |last: &ChosenOutcome| last.name == outcome.name && last.agent == outcome.agent;
+                let is_same = |last: &ChosenOutcome| {
+                    last.name == outcome.name
+                        && last.agent == outcome.agent
+                        && last.credited_to == outcome.credited_to
+                };
                 if self.outcomes.last().is_some_and(is_same) {
                     return false;
                 }
@@ -171,6 +187,10 @@ impl Summary {
                 }
                 self.outcomes.push(outcome);
             }
+            Written::MissingOutcome(_) if self.outcomes.len() >= limits::OUTCOMES_PER_CALL => {
+                return false;
+            }
+            Written::MissingOutcome(outcome) => self.outcomes.insert(0, outcome),
             Written::Note(note) => return self.write_note(note),
             Written::Guide(way) => return self.write_guide(way),
             Written::Answer(answer) => {
@@ -277,6 +297,22 @@ impl Summary {
         self.outcomes.last().map(|last| last.name.as_str())
     }
 
+    /// The outcome that holds for an agent: the own one, or one for the whole call. That covers the agents who had
+    /// joined when it was set; a later receiver still owes one.
+    pub fn outcome_for(&self, agent: &AgentId, attribution: Attribution<'_>) -> Option<&str> {
+        let covers = |outcome: &&ChosenOutcome| match (&outcome.agent, &outcome.credited_to) {
+            (Some(own), _) => own == agent,
+            (None, Some(credited)) => {
+                credited == agent || attribution.joined_before(agent, outcome.at)
+            }
+            (None, None) => true,
+        };
+        self.outcomes
+            .iter()
+            .rfind(covers)
+            .map(|outcome| outcome.name.as_str())
+    }
+
     /// The outcome that an agent has chosen last for the own talk.
     pub fn outcome_of(&self, agent: &AgentId) -> Option<&str> {
         let mut newest = self.outcomes.iter().rev();
@@ -295,6 +331,7 @@ mod tests {
             agent: Some(AgentId::from(agent)),
             by: agent.to_owned(),
             at: TimeMs(at),
+            credited_to: None,
         })
     }
 

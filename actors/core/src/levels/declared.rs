@@ -5,7 +5,13 @@
 pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AccountRow.is_rewound", 3),
     ("CallArrived.received_at", 3),
+    ("CallRow.receivers", 3),
     ("CallRow.unconfirmed_since", 3),
+    ("CallTask.queue", 3),
+    ("CdrRow.campaign_queue", 3),
+    ("CdrRow.unowned_queues", 3),
+    ("ChosenOutcome.credited_to", 3),
+    ("RecordingRow.campaign_queue", 3),
     ("ImportRow.run", 3),
     ("MetaRow.restore_hold", 3),
 ];

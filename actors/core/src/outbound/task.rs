@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 use crate::call::Disposition;
 use crate::crm::history::WrittenBy;
 use crate::encoding::decode_row;
-use crate::ids::{AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, TaskId, TenantId};
+use crate::ids::{
+    AgentId, CallId, CampaignName, CaseId, ClientName, CustomerId, QueueName, TaskId, TenantId,
+};
 use crate::limits;
 use crate::number::E164;
 use crate::outbound::compliance::Fate;
@@ -274,6 +276,9 @@ pub struct CallTask {
     /// The day on which it counts there.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub day: u32,
+    /// The campaign's queue when the call was dialled.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub queue: Option<QueueName>,
 }
 
 impl CallTask {

@@ -60,6 +60,19 @@ pub struct Talk {
     pub talk_ms: u64,
 }
 
+/// An agent who talks with the customer without being the call's agent: in a conference, or on a second line.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReceivingAgent {
+    /// The agent.
+    pub agent: AgentId,
+    /// The leg to the agent's extension.
+    pub leg: LegId,
+    /// The queue from which the customer came; `None` in a campaign call.
+    pub queue: Option<QueueName>,
+    /// When the agent was connected to the customer.
+    pub since: TimeMs,
+}
+
 /// A report to the phone that asked for a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TransferReport {

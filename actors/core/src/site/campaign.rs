@@ -216,6 +216,14 @@ impl Site {
         own
     }
 
+    /// The queue to which a campaign's calls belong. Another client's queue only supplies agents.
+    pub fn queue_of_campaign(&self, name: &CampaignName) -> Option<&QueueName> {
+        let campaign = self.campaign(name)?;
+        let queue = campaign.queue.as_ref()?;
+        let owner = self.client_of_queue(queue);
+        (owner.is_none() || owner == self.client_of_campaign(campaign)).then_some(queue)
+    }
+
     /// The client company for which the calls of a campaign are made: its own, or that of its queue.
     pub fn client_of_campaign<'s>(&'s self, campaign: &'s CampaignSpec) -> Option<&'s ClientName> {
         let queue = campaign.queue.as_ref();

@@ -64,9 +64,11 @@ impl Site {
         &'a self,
         call: &'a CallRow,
     ) -> impl Iterator<Item = (&'a String, &'a StreamSpec)> {
-        let of_campaign = || self.campaign(&call.task.as_ref()?.campaign)?.queue.as_ref();
-        let queue = call.visit.as_ref().map(|visit| &visit.queue);
-        let queue = queue.or_else(|| call.passed_on_from()).or_else(of_campaign);
+        let attribution = call.attribution();
+        // Below feature level 3, a call does not store its campaign's queue.
+        let queue = attribution
+            .queue()
+            .or_else(|| self.queue_of_campaign(attribution.campaign?));
         self.streams.iter().filter(move |(_, spec)| {
             spec.queues.is_empty() || queue.is_some_and(|queue| spec.queues.contains(queue))
         })

@@ -97,15 +97,26 @@ impl Default for ScenarioSpec {
 }
 
 impl Site {
-    /// The endpoint for a recording: one that lists any of its queues, else the one that lists none.
-    pub fn transcription_for(&self, recording: &RecordingRow) -> Option<&String> {
-        let queues = recording
-            .training
-            .as_ref()
-            .map_or(&recording.queues, |training| &training.queues);
+    /// The endpoint for a recording: one that lists any of its queues, else the one that lists none. With `by_client`,
+    /// a client's call that entered no queue prefers an endpoint of that client's queues to the default.
+    pub fn transcription_for(&self, recording: &RecordingRow, by_client: bool) -> Option<&String> {
+        let attribution = recording.attribution();
         let all = || self.transcription.iter();
-        let listed = all().find(|(_, spec)| !spec.queues.is_disjoint(queues));
-        let found = listed.or_else(|| all().find(|(_, spec)| spec.queues.is_empty()));
-        found.map(|(name, _)| name)
+        let listed = all().find(|(_, spec)| match &recording.training {
+            Some(training) => !spec.queues.is_disjoint(&training.queues),
+            None => attribution
+                .handling_queues()
+                .any(|queue| spec.queues.contains(queue)),
+        });
+        let of_client = || {
+            let applies = by_client && attribution.inbound_queues().next().is_none();
+            let client = self.clients.get(attribution.client.filter(|_| applies)?)?;
+            all().find(|(_, spec)| !spec.queues.is_disjoint(&client.queues))
+        };
+        let default = || all().find(|(_, spec)| spec.queues.is_empty());
+        listed
+            .or_else(of_client)
+            .or_else(default)
+            .map(|(name, _)| name)
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::tally::{Fact, Subject};
-use crate::ids::{AgentId, QueueName};
+use crate::ids::{AgentId, ClientName, QueueName};
 use crate::time::TimeMs;
 
 /// A fact of a call, and the figures in which it was counted.
@@ -50,13 +50,18 @@ pub struct CountedOutcome {
     pub agent: AgentId,
     /// It counts in the figures of this queue, the one for which the agent answered.
     pub queue: Option<QueueName>,
+    /// The client for which it counts directly, because no client's queue counts it.
+    pub client: Option<ClientName>,
 }
 
 impl CountedOutcome {
     /// The subjects in whose figures it is.
     pub fn subjects(&self) -> impl Iterator<Item = Subject> {
         let queue = self.queue.iter().cloned().map(Subject::Queue);
-        std::iter::once(Subject::Agent(self.agent.clone())).chain(queue)
+        let client = self.client.iter().cloned().map(Subject::Client);
+        std::iter::once(Subject::Agent(self.agent.clone()))
+            .chain(queue)
+            .chain(client)
     }
 }
 

@@ -245,7 +245,8 @@ impl Entry {
             has_talked: row.answered_at.is_some() || talks.any(|talk| talk.answered_at.is_some()),
             has_outcome: !terms.outcomes(row).is_empty(),
             is_shared: row
-                .queues()
+                .attribution()
+                .routed_queues()
                 .any(|queue| !terms.client.queues.contains(queue)),
             talk_ms: row.talk_ms,
             ..Self::default()

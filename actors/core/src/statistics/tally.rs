@@ -90,7 +90,7 @@ pub enum Subject {
     Tier(String),
     /// The IVR menu or flow that a call reached first, such as `menu:main`.
     Ivr(String),
-    /// A client's outbound and IVR calls. Its other calls are counted in its queues.
+    /// A client's outbound and IVR calls, and its outcomes outside its queues. The rest is counted in its queues.
     Client(ClientName),
     /// A queue's conversations of one channel.
     ChannelQueue(Medium, QueueName),

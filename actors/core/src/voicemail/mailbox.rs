@@ -98,6 +98,7 @@ impl MessageRow {
             copies: BTreeSet::new(),
             samples: 0,
             is_message: true,
+            campaign_queue: None,
             training: None,
             archive: None,
             answers: None,

@@ -108,6 +108,17 @@ fn report(world: &World) -> ComplianceRow {
 }
 
 #[test]
+fn surplus_calls_belong_to_the_campaigns_queue() {
+    let mut world = predictive();
+    add(&mut world, LEE);
+    let call = pace(&mut world, 1, &[])[0];
+    crate::recording_policy::answer_all(&mut world, call);
+    callee_hangs_up(&mut world, call);
+    let cdr = world.cdr(call);
+    assert!(cdr.attribution().has_queue("support") && cdr.attribution().has_agent("amy"));
+}
+
+#[test]
 fn amd_keeps_machines_from_agents_and_out_of_the_abandon_rate() {
     let mut world = predictive_with_amd(true);
     let machine = add(&mut world, LEE);

@@ -54,6 +54,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "acd/rules/queued_extensions",
             "acd/rules/queued_guests",
             "acd/rules/queues",
+            "acd/rules/receivers",
             "acd/rules/redial",
             "acd/rules/shifts",
             "acd/rules/tiers",

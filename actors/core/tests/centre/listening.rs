@@ -193,18 +193,24 @@ fn listener_follows_the_agent_into_a_joined_call() {
 
 #[test]
 fn customer_who_goes_on_elsewhere_never_hears_a_whisper() {
-    let mut world = World::at_work(&["amy"]);
-    world.register("1006", "desk", 3_600);
-    // An extension of the house calls the queue, and a colleague calls the agent.
-    let call = world.call("1003", "4008");
-    world.agent_answers(call);
-    let (customer, amy) = (world.caller_leg(call), world.far_leg(call));
-    let own = listens(&mut world, call, Listens::Whispers);
-    let (other, colleague, called) = talk(&mut world, "1004", "1001");
-    connect(&mut world, (other, called), (call, amy));
-    assert!(!world.is_live(call), "the customer talks on elsewhere");
-    assert_eq!(hears(&world, other, customer), mix([colleague]));
-    assert_eq!(hears(&world, other, colleague), mix([customer, own]));
+    for (from, to, customer_moves) in [("1004", "1001", false), ("1001", "4009", true)] {
+        let mut world = World::at_work(&["amy", "dan"]);
+        world.register("1006", "desk", 3_600);
+        // An extension calls the queue. Then a colleague calls the agent, or the agent calls another queue.
+        let call = world.call("1003", "4008");
+        world.agent_answers(call);
+        let (customer, amy) = (world.caller_leg(call), world.far_leg(call));
+        let own = listens(&mut world, call, Listens::Whispers);
+        let (other, caller, called) = talk(&mut world, from, to);
+        let (line, colleague, joined) = if customer_moves {
+            (caller, called, other)
+        } else {
+            (called, caller, call)
+        };
+        connect(&mut world, (other, line), (call, amy));
+        assert_eq!(hears(&world, joined, customer), mix([colleague]));
+        assert_eq!(hears(&world, joined, colleague), mix([customer, own]));
+    }
 }
 
 #[test]

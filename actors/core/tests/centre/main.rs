@@ -6,6 +6,7 @@ mod agent_first;
 mod agentless;
 mod alarm;
 mod answer;
+mod attribution;
 mod bans;
 mod blocklist;
 mod both_families;

@@ -22,7 +22,7 @@ const CALLER: &str = "+8613912345678";
 const ADMIN: Author = Author::Admin { renewals: 0 };
 const NA: u8 = u8::MAX;
 
-fn card() -> Scorecard {
+pub fn card() -> Scorecard {
     let criteria = [
         ("greeting", 1, 1),
         ("solution", 3, 3),

@@ -48,7 +48,7 @@ fn talk(world: &mut World, call: CallId, (wait_ms, talk_ms): (u64, u64)) {
     world.advance(talk_ms);
 }
 
-fn set_outcome(world: &mut World, call: CallId, agent: Option<&str>, outcome: &str) {
+pub fn set_outcome(world: &mut World, call: CallId, agent: Option<&str>, outcome: &str) {
     let (agent, outcome) = (agent.map(Into::into), outcome.into());
     assert_eq!(
         world.act(Action::Outcome {
@@ -212,7 +212,7 @@ proptest! {
         prop_assert_eq!(of_calls(&amy), of_calls(&expected.amy));
         prop_assert_eq!(&amy.pauses, &expected.amy.pauses);
         prop_assert_eq!(amy.paused_ms, amy.pauses.values().sum::<u64>());
-        let named = cdrs.iter().filter(|cdr| cdr.agents().any(|agent| agent.as_str() == "amy"));
+        let named = cdrs.iter().filter(|cdr| cdr.attribution().has_agent("amy"));
         prop_assert_eq!(named.count() as u64, amy.answered + amy.outbound);
 
         let live: BTreeMap<Subject, Tally> = world.state(|state| {

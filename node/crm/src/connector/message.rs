@@ -27,8 +27,14 @@ fn may_hear(site: &Site, spec: &CrmSpec, record: &CdrRow) -> bool {
         let client = site.client_of_queue(queue);
         spec.queues.contains(queue) || client.is_some() && client == spec.client.as_ref()
     };
-    let talks = record.talks().filter_map(|talk| talk.queue.as_ref());
-    spec.queues.is_empty() || record.queue.iter().chain(talks).all(is_own)
+    let attribution = record.attribution();
+    let is_clients = spec.client.is_some() && spec.client.as_ref() == attribution.client;
+    let campaign_queue = attribution.campaign_queue.filter(|_| !is_clients);
+    spec.queues.is_empty()
+        || attribution
+            .inbound_queues()
+            .chain(campaign_queue)
+            .all(is_own)
 }
 
 /// The message about a call with this record, for this system. `link` makes the link to its recording.
@@ -61,7 +67,7 @@ pub fn message(
         "number": number.unwrap_or_else(|| outside.to_owned()),
         "customer": customer.and_then(|id| site.id_there(Some(name), id)),
         "client": record.client.as_ref().map(ToString::to_string),
-        "queue": record.queue.as_ref().map(ToString::to_string),
+        "queue": record.attribution().queue().map(ToString::to_string),
         "agent": record.agent.as_ref().map(ToString::to_string),
         "started_at": record.started_at.rfc3339(),
         "answered_at": record.first_answered_at().map(TimeMs::rfc3339),

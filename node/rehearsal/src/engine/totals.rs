@@ -110,7 +110,7 @@ impl Run {
 
     pub(super) fn count_cdr(&mut self, cdr: &CdrRow) {
         self.count(Outcome::of(cdr));
-        if cdr.queues().next().is_some() {
+        if cdr.attribution().routed_queues().next().is_some() {
             self.queued += 1;
             self.delayed += u64::from(cdr.hindrance.is_some() || !cdr.exits.is_empty());
             self.wait_ms += cdr.total_wait_ms();

@@ -14,10 +14,8 @@ use crate::format::{NONE, duration, percent, translator};
 
 impl Report<'_> {
     pub(super) fn breakdowns(&self, totals: &CdrTotals) -> Vec<Section> {
-        // An outbound call has a client, but no queue.
-        let scope = &self.request.scope;
-        let has_outbound =
-            self.request.queue.is_none() && (scope.is_everything() || scope.is_clients());
+        // Of outbound calls, only those of campaigns have a queue.
+        let has_outbound = !self.is_by_queue() || !totals.campaigns.is_empty();
         let sections = [
             has_outbound.then(|| self.outbound_section(totals)),
             Some(self.outcome_section(totals)),
@@ -55,7 +53,8 @@ impl Report<'_> {
             "Total, including manual and case calls",
             "合计（含手动和工单外呼）",
         );
-        let total = (totals.outbound.outbound > 0).then(|| row(title, "", &totals.outbound));
+        let total = (totals.outbound.outbound > 0 && !self.is_by_queue())
+            .then(|| row(title, "", &totals.outbound));
         self.section(
             Table::new(t("Outbound", "外呼"), &heads, campaigns.chain(total)),
             "",

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use strowger_core::call::LegRole;
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::ids::{QueueName, TrunkName};
+use strowger_core::ids::TrunkName;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::PricedUnit;
+use strowger_core::statistics::counted::CountedOutcome;
 use strowger_core::statistics::statement::Terms;
 use strowger_core::statistics::tally::{Fact, Tally};
 use strowger_core::time::TimeMs;
@@ -64,7 +65,11 @@ impl Report<'_> {
             for (_, row) in search.portion(&*rows, limits::PAGE_MAX) {
                 left = left.checked_sub(1)?;
                 if (from..to).contains(&row.ended_at) {
-                    totals.add_outbound(&row);
+                    let queue = row.attribution().campaign_queue;
+                    if !self.is_by_queue() || queue.is_some_and(|queue| self.queues.contains(queue))
+                    {
+                        totals.add_outbound(&row);
+                    }
                     self.add_outcomes(&mut totals, &*rows, &row);
                 }
                 if self.is_whole_site() && row.ended_at >= from {
@@ -79,6 +84,12 @@ impl Report<'_> {
                 return Some(totals);
             }
         }
+    }
+
+    /// True if the selection or the scope limits the report to some queues.
+    pub(super) fn is_by_queue(&self) -> bool {
+        let scope = &self.request.scope;
+        self.request.queue.is_some() || !(scope.is_everything() || scope.is_clients())
     }
 
     /// Prorates rentals by day, up to today, in cents that add up to the rental over a month.
@@ -101,15 +112,13 @@ impl Report<'_> {
     }
 
     fn add_outcomes(&self, totals: &mut CdrTotals, rows: &dyn RowsRead, row: &CdrRow) {
-        let is_selected = |queue: Option<&QueueName>| match queue {
+        let is_for_client = self.request.client.is_some() || self.request.scope.is_clients();
+        let is_selected = |outcome: &&CountedOutcome| match &outcome.queue {
+            _ if is_for_client && !self.is_by_queue() && outcome.client.is_some() => true,
             Some(queue) => self.queues.contains(queue),
             None => self.request.queue.is_none() && self.request.client.is_none(),
         };
-        for outcome in row
-            .counted_outcomes()
-            .iter()
-            .filter(|one| is_selected(one.queue.as_ref()))
-        {
+        for outcome in row.counted_outcomes().iter().filter(is_selected) {
             let group = outcome.name.split('/').next().unwrap_or_default();
             let count = |outcomes: &mut Outcomes, name: &str| {
                 *outcomes.entry(name.to_owned()).or_default() += 1
@@ -134,9 +143,9 @@ impl CdrTotals {
             facts.filter(|fact| matches!(fact, Fact::Outbound { .. } | Fact::OutboundWrapped(_)))
         {
             self.outbound.note(fact);
-            if let Some(task) = &row.task {
+            if let Some(campaign) = row.attribution().campaign {
                 self.campaigns
-                    .entry(task.campaign.to_string())
+                    .entry(campaign.to_string())
                     .or_default()
                     .note(fact);
             }

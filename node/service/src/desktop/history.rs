@@ -73,7 +73,8 @@ impl Viewer<'_> {
             LegRole::Caller | LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
         };
         let received: Vec<&LegRow> = cdr.legs.iter().filter(is_own).collect();
-        if cdr.is_erased || received.is_empty() && !cdr.agents().any(|agent| agent == self.agent) {
+        let attribution = cdr.attribution();
+        if cdr.is_erased || received.is_empty() && !attribution.has_agent(self.agent.as_str()) {
             return None;
         }
         let connected = received
@@ -102,13 +103,10 @@ impl Viewer<'_> {
                 .get(&Extension::from(number?.as_str()))?;
             spec.name.clone()
         };
-        let mut talks = cdr.transfers.iter().filter_map(|one| one.talk.as_ref());
-        let own_talk = talks.find(|talk| talk.agent.as_ref() == Some(self.agent));
-        let queue = own_talk
-            .and_then(|talk| talk.queue.as_ref())
-            .or_else(|| cdr.queues().next());
-        let mut outcomes = cdr.summary.outcomes.iter();
-        let outcome = outcomes.rfind(|one| one.agent.as_ref() == Some(self.agent));
+        let queue = attribution
+            .queue_of(self.agent)
+            .or_else(|| attribution.queues().next());
+        let outcome = cdr.summary.outcome_for(self.agent, attribution);
         Some(DeskPastCall {
             call: cdr.call.to_string(),
             at: cdr.started_at.rfc3339(),
@@ -117,7 +115,7 @@ impl Viewer<'_> {
             name: customer.map(|one| one.profile.name).or_else(colleague),
             queue: queue.map(ToString::to_string),
             talk_ms,
-            outcome: outcome.map(|one| one.name.clone()),
+            outcome: outcome.map(str::to_owned),
             note: cdr.summary.note_of(self.agent).map(str::to_owned),
         })
     }

@@ -83,9 +83,9 @@ fn streams_for(shared: &Arc<Shared>, tape: &Tape) -> Option<Vec<Stream>> {
             let mut parameters = call.data.variables.clone();
             parameters.insert("recording".to_owned(), tape.recording.to_string());
             parameters.extend(
-                call.visit
-                    .as_ref()
-                    .map(|visit| ("queue".to_owned(), visit.queue.to_string())),
+                call.attribution()
+                    .queue()
+                    .map(|queue| ("queue".to_owned(), queue.to_string())),
             );
             let agent = call.agent.as_ref().or(call.placed_by.as_ref());
             parameters.extend(agent.map(|agent| ("agent".to_owned(), agent.to_string())));

@@ -19,7 +19,7 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::{Deadline, State, decode_row};
 
 use super::books::{Books, Broken, is_outside};
-use super::{imports, site, sorting};
+use super::{attribution, imports, site, sorting};
 use crate::disk::Disk;
 use crate::site::tenant;
 use crate::world::World;
@@ -146,6 +146,10 @@ impl<'w> Accounts<'w> {
 
     fn check(&self, is_over: bool) -> Result<(), Broken> {
         self.contacts().map_err(|why| ("contacts", why))?;
+        self.records
+            .values()
+            .try_for_each(attribution::check)
+            .map_err(|why| ("attribution", why))?;
         self.attempts().map_err(|why| ("attempts", why))?;
         self.task_lists().map_err(|why| ("task-lists", why))?;
         self.cases().map_err(|why| ("cases", why))?;
@@ -410,6 +414,12 @@ impl<'w> Accounts<'w> {
 
 /// True if an attempt says how its call ended.
 fn is_as_recorded(attempt: &Attempt, record: &CdrRow) -> bool {
-    attempt.disposition == Some(record.disposition)
-        && attempt.outcome.as_deref() == record.summary.outcome()
+    let opts_out = record
+        .final_outcomes()
+        .iter()
+        .any(|outcome| outcome.name == site::REFUSES);
+    let outcome = opts_out
+        .then_some(site::REFUSES)
+        .or(record.summary.outcome());
+    attempt.disposition == Some(record.disposition) && attempt.outcome.as_deref() == outcome
 }

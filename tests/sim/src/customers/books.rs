@@ -163,7 +163,11 @@ impl Books {
                 continue;
             };
             self.judge_call(plan, (record.call, task), &record.legs)?;
-            if record.summary.outcome() == Some(site::REFUSES) {
+            if record
+                .final_outcomes()
+                .iter()
+                .any(|outcome| outcome.name == site::REFUSES)
+            {
                 self.opt_out(task.number, state.meta.now);
             }
             let has_agreed = self.agreed.remove(&task.id);

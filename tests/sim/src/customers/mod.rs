@@ -11,6 +11,7 @@
 //! | `accounts` | holds all rows about them against each other |
 
 pub mod accounts;
+mod attribution;
 pub mod books;
 pub mod imports;
 pub mod site;

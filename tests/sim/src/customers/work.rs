@@ -115,6 +115,9 @@ fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
     if world.calm {
         return None;
     }
+    if state.has_level(3) && world.chance.once_in(100) {
+        return super::attribution::act_on_call(world, state);
+    }
     let change = match world.chance.within(0, 99) {
         0..=19 if world.plan.channels => {
             Some(CrmChange::Task(add_task(world, state, site::PREDICTIVE)))

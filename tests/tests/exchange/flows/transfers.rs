@@ -300,8 +300,16 @@ impl Case {
             (_, To::Queue) => vec![format!("queue {customer} {}", self.own("t")), ring(&third)],
             (_, To::Colleague | To::Outside) => vec![ring(&third)],
         };
-        parts.push(format!("talk {customer} {third}"));
+        parts.push(format!("talk {customer} {}", self.receiver()));
         parts
+    }
+
+    /// The third party after the transfer: a signed-in colleague takes the call as an agent.
+    fn receiver(self) -> String {
+        match self.to {
+            To::Outside => self.third(),
+            To::Colleague | To::Place | To::Queue => self.own("b"),
+        }
     }
 
     /// The record of the call in which the agent asked.
@@ -360,7 +368,7 @@ impl Case {
         let ended_by = if self.customer_ends {
             self.own(CUSTOMER)
         } else {
-            self.third()
+            self.receiver()
         };
         let last = parts.last().expect("the customer talked");
         assert_eq!(last["ended_by"], ended_by, "{last:#}");
@@ -368,8 +376,8 @@ impl Case {
         assert_eq!(house.talk_ms(&agent), own, "{record:#}");
         let talked = u64::try_from(talked.as_millis()).expect("not long");
         assert!(own.abs_diff(talked) < NEAR_MS, "{own} ms, not {talked} ms");
-        if self.to == To::Queue {
-            assert_eq!(house.talk_ms(&self.third()), others, "{record:#}");
+        if self.to != To::Outside {
+            assert_eq!(house.talk_ms(&self.receiver()), others, "{record:#}");
         }
     }
 }

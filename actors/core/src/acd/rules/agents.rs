@@ -321,12 +321,7 @@ impl State {
         let talk = call.talk_of(&key.1, now);
         // An agent who took the caller over from a colleague wraps up for the same queue.
         let queue = talk.queue.as_ref().or_else(|| call.passed_on_from());
-        let site = self.site(&key.0);
-        let own = site.and_then(|site| site.agents.get(&key.1)?.wrap_ms);
-        let wrap_ms = own.unwrap_or_else(|| {
-            let spec = queue.and_then(|queue| site?.queues.get(queue));
-            spec.map_or(0, |spec| spec.wrap_ms)
-        });
+        let wrap_ms = self.wrap_up_ms(key, call, queue);
         let last = self.last_talk(key, call, (queue, wrap_ms));
         let Some(agent) = self.agents.get_mut(key) else {
             return;

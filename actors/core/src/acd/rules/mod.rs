@@ -16,6 +16,7 @@ pub mod queue_order;
 pub(crate) mod queued_extensions;
 pub(crate) mod queued_guests;
 pub(crate) mod queues;
+mod receivers;
 pub(crate) mod redial;
 pub(crate) mod shifts;
 pub(crate) mod silent_guests;

@@ -75,9 +75,9 @@ impl CallRow {
     fn closed_to(
         &self,
         queues: &BTreeSet<QueueName>,
-        campaign: Option<&QueueName>,
+        fallback: Option<&QueueName>,
     ) -> Option<String> {
-        let own = self.visit.as_ref().map(|visit| &visit.queue).or(campaign);
+        let own = self.visit.as_ref().map(|visit| &visit.queue).or(fallback);
         let is_seen = queues.is_empty() || own.is_some_and(|own| queues.contains(own));
         let id = self.id;
         match self.way_in() {
@@ -210,7 +210,7 @@ impl State {
         let token = self.author_token();
         let queues = token.map(|row| row.spec.queues.clone()).unwrap_or_default();
         let token = token.map(|row| row.id);
-        if let Some(why) = call.closed_to(&queues, self.campaign_queue(call)) {
+        if let Some(why) = call.closed_to(&queues, self.monitoring_queue(call)) {
             return Err(Refusal::Conflict(why));
         }
         let by = self.batch.author.clone().unwrap_or_default();
@@ -302,13 +302,10 @@ impl State {
         }
     }
 
-    /// The queue of a campaign call, whose supervisors may monitor it from feature level 2.
-    pub fn campaign_queue(&self, call: &CallRow) -> Option<&QueueName> {
-        let task = call.task.as_ref().filter(|_| self.has_level(2))?;
-        self.site(&call.tenant)?
-            .campaign(&task.campaign)?
-            .queue
-            .as_ref()
+    /// The queue whose supervisors may monitor a call that is not in a queue.
+    fn monitoring_queue<'s>(&'s self, call: &'s CallRow) -> Option<&'s QueueName> {
+        let current = call.current_queue().filter(|_| self.has_level(3));
+        current.or(self.live_attribution(call).campaign_queue)
     }
 
     fn may_follow(&self, one: &Listener, to: CallId) -> bool {
@@ -316,7 +313,7 @@ impl State {
         call.is_some_and(|call| {
             let is_open = call.emergency.is_none()
                 && call
-                    .closed_to(&one.queues, self.campaign_queue(call))
+                    .closed_to(&one.queues, self.monitoring_queue(call))
                     .is_none();
             let has_room = call.legs.len() < limits::LEGS_PER_CALL;
             is_open && has_room && self.has_no_place(call, &one.at).is_none()
@@ -362,13 +359,13 @@ impl State {
     /// because it has gone on elsewhere.
     pub(crate) fn note_listeners(&mut self, id: CallId) {
         self.note_heard(id);
-        let campaign = self
+        let fallback = self
             .calls
             .get(&id)
-            .and_then(|call| self.campaign_queue(call))
+            .and_then(|call| self.monitoring_queue(call))
             .cloned();
         self.let_listeners_go(id, |call, one| {
-            call.closed_to(&one.queues, campaign.as_ref()).is_some()
+            call.closed_to(&one.queues, fallback.as_ref()).is_some()
         });
     }
 

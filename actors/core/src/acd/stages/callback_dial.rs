@@ -324,6 +324,7 @@ impl CallRow {
             epoch,
             owner,
             moved: false,
+            receivers: Vec::new(),
             unconfirmed_since: None,
             from: row.from.clone(),
             to: row.to.clone(),

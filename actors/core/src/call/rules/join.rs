@@ -45,6 +45,8 @@ enum Moves {
     Gladly,
     /// A caller. The call is about this party, so it stays if the other one can go.
     IfNeeded,
+    /// The customer of a queue or campaign call, whose attribution would stay behind.
+    LastResort,
     /// An agent, whose talk belongs to the queue of the call; or a caller who has proved nothing.
     Never,
 }
@@ -166,7 +168,14 @@ impl State {
         else {
             return Err(Cause::NO_DIALOG);
         };
-        let (stays, comes) = (call.moves(one), consult.moves(two));
+        let moves = |call: &CallRow, leg: &LegRow| {
+            if self.has_level(3) && call.is_acd_customer(leg) {
+                call.moves(leg).max(Moves::LastResort)
+            } else {
+                call.moves(leg)
+            }
+        };
+        let (stays, comes) = (moves(call, one), moves(consult, two));
         let (one, two) = (one.id, two.id);
         if comes <= stays && comes != Moves::Never {
             self.progress(id, Progress::Rings);

@@ -60,6 +60,7 @@ impl State {
         if let Some(station) = station {
             self.occupy(&station, to);
         }
+        self.remove_receiver(from, leg, now);
         self.discharge(from, &old);
         self.vacate_leg(from, &old.role);
         self.charge(to);

@@ -62,6 +62,7 @@ impl State {
             epoch: arrived.epoch,
             owner: arrived.node,
             moved: false,
+            receivers: Vec::new(),
             unconfirmed_since: arrived.received_at,
             from: arrived.from,
             to: arrived.to,

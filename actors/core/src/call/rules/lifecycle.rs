@@ -401,7 +401,7 @@ impl State {
         call.note_hold(ended_at);
         let trunk = Self::trunk_of(call, &leg);
         self.joined.remove(&leg_id);
-        self.direct_talk_over(id, &leg);
+        self.finish_extension_leg(id, &leg);
         self.disarm_duration(id, leg_id);
         self.vacate_leg(id, &leg.role);
         self.discharge(id, &leg);

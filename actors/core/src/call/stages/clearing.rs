@@ -17,7 +17,6 @@ use crate::limits;
 use crate::operations::event::Value;
 use crate::pbx::dial_plan::{Destination, route};
 use crate::pbx::transfer::Talk;
-use crate::recording::RecordingRow;
 use crate::security::access::AuditRow;
 use crate::state::engine::store::cut;
 use crate::state::{Deadline, State};
@@ -174,13 +173,13 @@ impl State {
         let surveyed = self.count_survey(call);
         cdr.counted.extend(talked.into_iter().chain(surveyed));
         self.note_reached(call, &cdr);
-        cdr.client = cdr.client.take().or_else(|| self.called_out_for(call));
+        cdr.client = self.client_in_queue(call, None);
         if self.has_level(2) {
             self.count_for_canaries(&mut cdr);
             self.attribute(call, &mut cdr);
         }
         self.store_cdr(cdr);
-        let recording = RecordingRow::of(call, Some(self.meta.now));
+        let recording = self.attributed_recording(call, Some(self.meta.now));
         self.batch.recordings.extend(recording);
     }
 
@@ -264,7 +263,7 @@ impl State {
             self.discharge(id, leg);
             if cut_off.contains(&leg.id) {
                 // Its node is lost, or does not tell its end. The talk is over all the same, and may want an outcome.
-                self.direct_talk_over(id, leg);
+                self.finish_extension_leg(id, leg);
             }
             self.vacate_leg(id, &leg.role);
             if let LegRole::Agent(agent) = &leg.role {
@@ -275,6 +274,9 @@ impl State {
         // The row may say by now that an agent who has signed out gave no outcome.
         if let Some(row) = self.calls.remove(&id) {
             call.summary = row.summary;
+            if self.has_level(3) {
+                call.counted = row.counted;
+            }
         }
         self.moved.remove(&id);
         if call.emergency.is_some() && call.from.extension.is_none() && self.has_level(2) {

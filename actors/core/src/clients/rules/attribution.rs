@@ -2,14 +2,46 @@
 //! client that the call is billed to.
 
 use crate::acd::agent::Activity;
+use crate::attribution::Attribution;
 use crate::call::CallRow;
 use crate::call::cdr::{CdrRow, record_of};
 use crate::desktop::session::LastTalk;
 use crate::ids::{AgentId, CallId, ClientName, QueueName, TenantId};
 use crate::ports::RowsRead;
+use crate::recording::RecordingRow;
 use crate::state::State;
+use crate::time::TimeMs;
 
 impl State {
+    /// A live call's attribution for supervision. Its handling queues also include that of a callback being dialled, of
+    /// an outage notice, and of a campaign whose call stores none.
+    pub fn live_attribution<'s>(&'s self, call: &'s CallRow) -> Attribution<'s> {
+        let mut attribution = call.attribution();
+        let callback = call.callback.and_then(|id| self.callbacks.get(&id));
+        attribution.last_queue = attribution
+            .last_queue
+            .or(callback.map(|row| &row.queue))
+            .or(attribution.reached_queue);
+        let campaign = attribution.campaign.filter(|_| self.has_level(2));
+        let configured = || self.site(&call.tenant)?.campaign(campaign?)?.queue.as_ref();
+        attribution.campaign_queue = attribution.campaign_queue.or_else(configured);
+        attribution
+    }
+
+    /// The row of a call's recording, with the client and the receiving agents that its CDR gets.
+    pub(crate) fn attributed_recording(
+        &self,
+        call: &CallRow,
+        ended_at: Option<TimeMs>,
+    ) -> Option<RecordingRow> {
+        let mut row = RecordingRow::of(call, ended_at)?;
+        if self.has_level(3) {
+            row.agents.extend(call.attribution().agents().cloned());
+            row.client = self.client_in_queue(call, None);
+        }
+        Some(row)
+    }
+
     /// The client of an agent's part of a call, or of the whole call, which may have ended.
     pub fn talk_client(
         &self,
@@ -62,8 +94,7 @@ impl State {
 
     /// The client of a live call.
     pub fn served_client(&self, call: &CallRow) -> Option<ClientName> {
-        let queue = call.visit.as_ref().map(|visit| &visit.queue);
-        self.client_in_queue(call, queue.or_else(|| call.passed_on_from()))
+        self.client_in_queue(call, call.attribution().queue())
     }
 
     pub(crate) fn client_in_queue(

@@ -48,7 +48,7 @@ impl CdrRow {
 
     /// True if the call was in queues of several client companies: none of them may know all of it.
     fn is_shared(&self, site: &Site) -> bool {
-        let queues = self.queues();
+        let queues = self.attribution().routed_queues();
         let of_queues = queues.filter_map(|queue| site.client_of_queue(queue));
         let clients: BTreeSet<&ClientName> = self.client.iter().chain(of_queues).collect();
         clients.len() > 1
@@ -98,7 +98,7 @@ impl State {
         let Some(site) = self.site(&cdr.tenant) else {
             return;
         };
-        let crm = site.crm_of(cdr.queue.as_ref(), cdr.client.as_ref());
+        let crm = site.crm_of(cdr.attribution().queue(), cdr.client.as_ref());
         let is_hidden = |spec: &CrmSpec| spec.is_for_some() && cdr.is_shared(site);
         let crm = crm.filter(|(_, spec)| spec.calls.is_some() && !is_hidden(spec));
         let crm = crm.filter(|_| cdr.is_told_outside());

@@ -161,6 +161,7 @@ impl State {
             copies: BTreeSet::new(),
             samples: 0,
             is_message: false,
+            campaign_queue: None,
             archive: None,
             answers: None,
             client: None,
@@ -285,6 +286,8 @@ fn abandoned_cdr(site: &Site, call: &SyntheticCall) -> CdrRow {
         task: None,
         is_erased: false,
         has_outcome_per_agent: true,
+        campaign_queue: None,
+        unowned_queues: None,
         is_withheld: false,
         committed_at: None,
     }

@@ -18,6 +18,7 @@ use crate::encoding::decode_row;
 use crate::ids::{AgentId, CallId, ClientName, QueueName, TenantId};
 use crate::limits;
 use crate::operations::event::Value;
+use crate::outbound::task::CallTask;
 use crate::pbx::rules::station::no_agent;
 use crate::ports::{Rows, Table};
 use crate::security::access::Role;
@@ -38,7 +39,12 @@ impl State {
         (queue, wrap_ms): (Option<&QueueName>, u64),
     ) -> LastTalk {
         let now = self.meta.now;
-        let outcome = call.summary.outcome_of(&key.1).map(str::to_owned);
+        let outcome = if self.has_level(3) {
+            call.summary.outcome_for(&key.1, call.attribution())
+        } else {
+            call.summary.outcome_of(&key.1)
+        };
+        let outcome = outcome.map(str::to_owned);
         let site = self.site(&key.0);
         let spec = queue.and_then(|queue| site?.queues.get(queue));
         let client = self.client_in_queue(call, queue).filter(|client| {
@@ -47,7 +53,7 @@ impl State {
         });
         let has_outcomes =
             site.is_some_and(|site| site.outcomes_for(client.as_ref()).next().is_some());
-        let task = call.task.as_ref().filter(|task| task.agent == key.1);
+        let task = self.task_handled_by(call, &key.1, queue);
         let campaign = task.and_then(|task| site?.campaign(&task.campaign));
         let rule = campaign
             .map(|spec| spec.outcome)
@@ -105,14 +111,20 @@ impl State {
         if agent.is_none_or(|agent| !is_own_task && !self.is_at(call, leg, agent)) {
             return;
         }
-        let mut last = self.last_talk(&key, call, (None, self.wraps_task(&key, call)));
+        let task = self.task_handled_by(call, &key.1, None);
+        // A former receiver who was only consulted has no second wrap-up.
+        if task.is_some() && !is_own_task {
+            return;
+        }
+        let wrap_ms = task.map_or(0, |_| self.wrap_up_ms(&key, call, None));
+        let mut last = self.last_talk(&key, call, (None, wrap_ms));
         if leg.role == LegRole::Caller {
             let number = last.task.as_ref().map(|task| task.number.to_string());
             let number = number.unwrap_or_else(|| call.to.clone());
             (last.number, last.name) = (number, String::new());
         }
         if last.task.is_some() {
-            return self.wrap_task_up(&key, last);
+            return self.begin_wrap_up(&key, last);
         }
         if let Some(agent) = self.agents.get_mut_quietly(&key) {
             agent.workplace.last = Some(last);
@@ -120,26 +132,49 @@ impl State {
         self.look_at_draft(&key);
     }
 
-    /// How long an agent wraps up a call for a campaign, ms; 0 for any other call.
-    fn wraps_task(&self, key: &Of<AgentId>, call: &CallRow) -> u64 {
-        let own = call.task.as_ref().filter(|task| task.agent == key.1);
-        let Some((task, site)) = own.zip(self.site(&key.0)) else {
-            return 0;
-        };
-        let of_agent = site.agents.get(&key.1).and_then(|spec| spec.wrap_ms);
-        let of_campaign = site.campaign(&task.campaign).map(|spec| spec.wrap_ms);
-        of_agent.or(of_campaign).unwrap_or(0)
+    /// The campaign task on which an agent works: as its caller, or as a receiver unless the call came through `queue`.
+    pub fn task_handled_by<'c>(
+        &self,
+        call: &'c CallRow,
+        agent: &AgentId,
+        queue: Option<&QueueName>,
+    ) -> Option<&'c CallTask> {
+        let has_received =
+            || self.has_level(3) && queue.is_none() && call.attribution().has_agent(agent.as_str());
+        call.task
+            .as_ref()
+            .filter(|task| task.agent == *agent || has_received())
     }
 
-    /// An agent has talked with a customer for a campaign, and now says how it went.
-    fn wrap_task_up(&mut self, key: &Of<AgentId>, last: LastTalk) {
+    /// The wrap-up time: the agent's own, else that of the queue or campaign.
+    pub(crate) fn wrap_up_ms(
+        &self,
+        key: &Of<AgentId>,
+        call: &CallRow,
+        queue: Option<&QueueName>,
+    ) -> u64 {
+        let site = self.site(&key.0);
+        let own = site.and_then(|site| site.agents.get(&key.1)?.wrap_ms);
+        let inherited = || match queue {
+            Some(queue) => Some(site?.queues.get(queue)?.wrap_ms),
+            None => Some(
+                site?
+                    .campaign(&self.task_handled_by(call, &key.1, None)?.campaign)?
+                    .wrap_ms,
+            ),
+        };
+        own.or_else(inherited).unwrap_or(0)
+    }
+
+    /// Starts the wrap-up of an idle agent, after a call that no queue has offered.
+    pub(crate) fn begin_wrap_up(&mut self, key: &Of<AgentId>, last: LastTalk) {
         let until = last.ends_at();
         // The time so far does not belong to the queue of the last caller.
         self.count_time(key);
         let Some(agent) = self.agents.get_mut(key) else {
             return;
         };
-        agent.serving = None;
+        agent.serving.clone_from(&last.queue);
         agent.workplace.last = Some(last);
         if until > self.meta.now && agent.signed_in {
             agent.activity = Activity::WrapUp(until);
@@ -200,8 +235,14 @@ impl State {
             agent: Some(key.1.clone()),
             by: self.writer_name(Some(&key.1)),
             at: self.meta.now,
+            credited_to: None,
         };
-        self.write_about(last.call, Written::Outcome(outcome));
+        let entry = if self.has_level(3) {
+            Written::MissingOutcome(outcome)
+        } else {
+            Written::Outcome(outcome)
+        };
+        self.write_about(last.call, entry);
     }
 
     /// An agent has an outcome for the last talk: wrap-up ends with its time, or now if that is over.
@@ -354,6 +395,20 @@ impl State {
         let last = last.and_then(|agent| agent.workplace.last.as_ref());
         let queue = live.map(|visit| &visit.queue);
         let queue = queue.or_else(|| last.filter(|last| last.call == id)?.queue.as_ref());
+        let call = self.calls.get(&id).filter(|_| self.has_level(3));
+        let queue = queue
+            .or_else(|| {
+                last.filter(|last| last.call == id)?
+                    .task
+                    .as_ref()?
+                    .queue
+                    .as_ref()
+            })
+            .or_else(|| call?.attribution().queue());
+        let credited_to = call
+            .filter(|_| agent.is_none())
+            .and_then(|call| call.agent.as_ref().or(call.attribution().agents().last()))
+            .cloned();
         let fields = [
             ("outcome", Value::from(name.as_str())),
             ("agent", agent.as_ref().map(ToString::to_string).into()),
@@ -370,6 +425,7 @@ impl State {
             by: self.writer_name(agent.as_ref()),
             agent,
             at: self.meta.now,
+            credited_to,
         };
         self.write_about(id, Written::Outcome(outcome));
         if let Some(note) = note {

@@ -105,7 +105,15 @@ impl State {
     /// Adds to the records of calls that are over what was written about them with this command. They
     /// and the contacts of their customers are there by now.
     pub(crate) fn complete_records(&mut self, rows: &mut dyn Rows) {
-        for (id, entry) in std::mem::take(&mut self.batch.written_later) {
+        for (id, mut entry) in std::mem::take(&mut self.batch.written_later) {
+            if let Written::Outcome(outcome) = &mut entry
+                && outcome.owner().is_none()
+                && self.has_level(3)
+                && let Some(cdr) = self.ended_call(&*rows, id)
+                && cdr.first_answered_at().is_some()
+            {
+                outcome.credited_to = cdr.attribution().agents().last().cloned();
+            }
             let result = |summary: &Summary| summary.answer.as_ref().map(|answer| answer.result);
             let told = |cdr: &CdrRow| (result(&cdr.summary), cdr.counted_outcomes());
             let mut new = self.batch.cdrs.iter_mut();

@@ -36,9 +36,15 @@ impl SpokenAnswer {
                 call.survey.as_ref().map(|survey| &survey.queue)
             }
         };
+        let attribution = call.attribution();
+        let campaign_queue = attribution
+            .campaign_queue
+            .filter(|_| queue.is_none() && attribution.routed_queues().next().is_none());
+        let queue = queue.or(campaign_queue);
         RecordingRow {
             queue: queue.cloned(),
             queues: queue.cloned().into_iter().collect(),
+            campaign_queue: campaign_queue.cloned(),
             answers: Some(self.into.clone()),
             ..RecordingRow::new(self.speaking.spoken, call, ended_at)
         }

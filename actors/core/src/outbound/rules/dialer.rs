@@ -285,6 +285,9 @@ impl State {
         let customer = customer.and_then(|id| read_customer(rows, &task.tenant, id));
         let spec = site.campaign(&task.campaign);
         let client = spec.and_then(|spec| site.client_of_campaign(spec));
+        let queue = site
+            .queue_of_campaign(&task.campaign)
+            .filter(|_| self.has_level(3));
         let known = self.calls.get(&id).and_then(|call| call.customer.clone());
         if customer.is_some() && known != task.customer {
             let name = task.customer.as_ref().map(ToString::to_string);
@@ -304,6 +307,7 @@ impl State {
                 is_preview: false,
                 fate: None,
                 day: 0,
+                queue: queue.cloned(),
             });
         }
         if spec.is_some_and(|spec| spec.pace == DiallingMode::Predictive) {

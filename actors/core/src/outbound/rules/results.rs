@@ -48,7 +48,7 @@ impl State {
             self.not_dialled(&mut task, cdr, is_present);
             return self.write_task(rows, Some(&before), task);
         }
-        let outcome = cdr.summary.outcome().map(str::to_owned);
+        let outcome = self.attempt_outcome(&before, cdr);
         if let Some(attempt) = task.attempt_mut(cdr.call) {
             attempt.disposition = Some(cdr.disposition);
             attempt.is_abandoned = is_abandoned;
@@ -207,7 +207,7 @@ impl State {
         let Some(before) = own.and_then(|own| read_task(rows, &cdr.tenant, own.id)) else {
             return;
         };
-        let outcome = cdr.summary.outcome().map(str::to_owned);
+        let outcome = self.attempt_outcome(&before, cdr);
         let mut task = before.clone();
         let Some(attempt) = task.attempt_mut(cdr.call) else {
             return;
@@ -232,6 +232,16 @@ impl State {
             let why = outcome.unwrap_or_default();
             self.opt_out(rows, &cdr.tenant, number, (why, Some(cdr.call)));
         }
+    }
+
+    /// The outcome that decides a task's next step: the latest, unless any agent of the call has recorded an opt-out.
+    fn attempt_outcome(&self, task: &Task, cdr: &CdrRow) -> Option<String> {
+        let mut names = cdr
+            .final_outcomes()
+            .into_iter()
+            .map(|outcome| outcome.name.as_str());
+        let opt_out = names.rfind(|name| self.has_level(3) && self.refuses_by(task, Some(name)));
+        opt_out.or(cdr.summary.outcome()).map(str::to_owned)
     }
 
     /// True if a customer with whom a talk ended like this wants no more calls.

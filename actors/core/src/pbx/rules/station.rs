@@ -142,7 +142,13 @@ impl State {
         });
         match &leg.role {
             LegRole::Agent(id) => *id == agent.id,
-            LegRole::Extension(extension) => station == Some(extension),
+            LegRole::Extension(extension) => {
+                station == Some(extension)
+                    || call
+                        .receivers
+                        .iter()
+                        .any(|receiver| receiver.leg == leg.id && receiver.agent == agent.id)
+            }
             LegRole::Caller => station.is_some() && call.from.extension.as_ref() == station,
             LegRole::Trunk(..) | LegRole::Supervisor(_) => false,
         }

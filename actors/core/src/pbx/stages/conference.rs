@@ -224,6 +224,7 @@ impl State {
         }
         self.look_at_agent(id);
         let [.., asked] = parties;
+        self.add_receiver(id, asked);
         self.tell_party(id, "call.party_added", asked);
         true
     }
@@ -321,6 +322,7 @@ impl State {
             }
         }
         call.answered_at.get_or_insert(now);
+        self.add_receiver(id, leg.id);
         self.tell_party(id, "call.party_added", leg.id);
     }
 
@@ -399,7 +401,10 @@ impl State {
         }
         let serves = matches!(&leg.role, LegRole::Agent(own) if call.agent.as_ref() == Some(own));
         let is_served = was_first && (call.agent.is_some() || call.transfers.is_empty());
-        if serves || is_served {
+        // The agent of a campaign call is its caller.
+        let is_campaign_agent =
+            leg.role == LegRole::Caller && call.task.is_some() && call.agent.is_none();
+        if serves || is_served || is_campaign_agent && self.has_level(3) {
             self.count_talk_so_far(id, leg);
         }
         self.tell_party(id, "call.party_left", leg.id);

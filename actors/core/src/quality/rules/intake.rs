@@ -19,7 +19,6 @@ use crate::site::Site;
 use crate::state::command::Refusal;
 use crate::state::engine::store::of_tenant;
 use crate::state::{State, decode_row};
-use crate::statistics::tally::Fact;
 
 /// An agent's work, with the other facts that sampling filters by.
 struct Candidate {
@@ -65,12 +64,11 @@ fn call_candidates(site: &Site, cdr: &CdrRow) -> Vec<Candidate> {
         return Vec::new();
     }
     let outcomes = cdr.counted_outcomes();
-    let is_shared = cdr
-        .queues()
-        .any(|queue| site.client_of_queue(queue) != cdr.client.as_ref());
+    let attribution = cdr.attribution();
+    let is_shared = attribution.is_shared(site);
     let is_internal = cdr.course() == Course::Internal && cdr.queue.is_none();
     let candidate = |agent: &AgentId| {
-        let queue = cdr.queue_of(agent).or(cdr.queue.as_ref());
+        let queue = attribution.queue_of(agent).or(attribution.queue());
         let survey = cdr.survey.as_ref().filter(|survey| survey.agent == *agent);
         Candidate {
             work: Work {
@@ -79,10 +77,7 @@ fn call_candidates(site: &Site, cdr: &CdrRow) -> Vec<Candidate> {
                 channel: VOICE.to_owned(),
                 agent: agent.clone(),
                 queue: queue.cloned(),
-                client: queue
-                    .and_then(|queue| site.client_of_queue(queue))
-                    .or(cdr.client.as_ref())
-                    .cloned(),
+                client: attribution.client_in(site, queue).cloned(),
                 is_shared,
                 trainee_queues: BTreeSet::new(),
                 recording: cdr.recording,
@@ -97,20 +92,12 @@ fn call_candidates(site: &Site, cdr: &CdrRow) -> Vec<Candidate> {
             survey: survey.and_then(|survey| survey.score()),
         }
     };
-    // A colleague who took a direct transfer is only among the counted answers.
-    let answers = cdr
-        .counted
-        .iter()
-        .filter(|one| matches!(one.fact, Fact::Answered { .. }));
-    cdr.agents()
-        .chain(answers.filter_map(|one| one.agent.as_ref()))
-        .map(candidate)
-        .collect()
+    attribution.agents().map(candidate).collect()
 }
 
 fn conversation_candidates(site: &Site, row: &ConversationRow) -> Vec<Candidate> {
-    let mut queues = row.queues.iter().filter(|queue| !queue.as_str().is_empty());
-    let is_shared = queues.any(|queue| site.client_of_queue(queue) != row.client.as_ref());
+    let attribution = row.attribution();
+    let is_shared = attribution.is_shared(site);
     let candidate = |agent: &AgentId| {
         let is_last = row.agent.as_ref() == Some(agent);
         // The row does not say in which queue an earlier agent accepted it.
@@ -125,7 +112,7 @@ fn conversation_candidates(site: &Site, row: &ConversationRow) -> Vec<Candidate>
                 channel: row.medium().as_str().to_owned(),
                 agent: agent.clone(),
                 queue: Some(queue.clone()).filter(|queue| !queue.as_str().is_empty()),
-                client: site.client_of_queue(queue).or(row.client.as_ref()).cloned(),
+                client: attribution.client_in(site, Some(queue)).cloned(),
                 is_shared,
                 trainee_queues: BTreeSet::new(),
                 recording: None,
@@ -137,7 +124,7 @@ fn conversation_candidates(site: &Site, row: &ConversationRow) -> Vec<Candidate>
             survey: row.score.filter(|_| is_last),
         }
     };
-    row.agents.iter().chain(&row.agent).map(candidate).collect()
+    attribution.agents().map(candidate).collect()
 }
 
 /// The named scorecard, or else the client's only one, or the only shared one.

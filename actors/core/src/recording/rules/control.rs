@@ -16,20 +16,13 @@ use crate::site::RecordRule;
 use crate::state::State;
 use crate::state::command::{RecordingChange, Refusal, Reply};
 use crate::state::engine::store::Writer;
+use crate::time::TimeMs;
 
 impl CallRow {
     /// True for a call that may have a recording, as far as the call itself is concerned.
     fn is_open_to_recording(&self) -> bool {
         let is_closed = self.recording.is_refused || self.recording.is_over;
         !(is_closed || self.is_over() || self.is_private() || self.is_training())
-    }
-
-    /// The queue whose talk is recorded now, if the recording does not name it yet.
-    fn queue_to_note(&self) -> Option<QueueName> {
-        let runs = self.is_recordable() && self.recording.running().is_some();
-        let queue = self.visit.as_ref().map(|visit| &visit.queue);
-        let queue = queue.filter(|queue| runs && !self.recording.queues.contains(*queue));
-        queue.cloned()
     }
 }
 
@@ -73,10 +66,31 @@ impl State {
         if is_changed && let Some(call) = self.calls.get_mut_quietly(&id) {
             call.recording.is_barred = is_barred;
         }
-        let queue = self.calls.get(&id).and_then(CallRow::queue_to_note);
-        if let Some(queue) = queue {
+        let call = self
+            .calls
+            .get(&id)
+            .filter(|call| call.is_recordable() && call.recording.running().is_some());
+        let queue = call.and_then(|call| {
+            self.recorded_queue(call)
+                .filter(|queue| !call.recording.queues.contains(*queue))
+        });
+        if let Some(queue) = queue.cloned() {
             self.note_recorded_queue(id, queue);
         }
+    }
+
+    /// The queue to which the audio that is recorded now belongs.
+    fn recorded_queue<'c>(&self, call: &'c CallRow) -> Option<&'c QueueName> {
+        call.current_queue()
+            .filter(|_| call.visit.is_some() || self.has_level(3))
+    }
+
+    fn save_recording(&mut self, id: CallId, ended_at: Option<TimeMs>) {
+        let row = self
+            .calls
+            .get(&id)
+            .and_then(|call| self.attributed_recording(call, ended_at));
+        self.batch.recordings.extend(row);
     }
 
     /// A talk of this queue is heard in the recording from now on. That decides who may hear it, also while
@@ -84,7 +98,7 @@ impl State {
     fn note_recorded_queue(&mut self, id: CallId, queue: QueueName) {
         if let Some(call) = self.calls.get_mut_quietly(&id) {
             call.recording.queues.insert(queue);
-            self.batch.recordings.extend(RecordingRow::of(call, None));
+            self.save_recording(id, None);
         }
     }
 
@@ -93,8 +107,7 @@ impl State {
         let now = self.meta.now;
         if let Some(call) = self.calls.get_mut(&id) {
             call.recording.is_over = true;
-            let ended = RecordingRow::of(call, Some(now));
-            self.batch.recordings.extend(ended);
+            self.save_recording(id, Some(now));
         }
     }
 
@@ -114,14 +127,18 @@ impl State {
 
     fn begin_recording(&mut self, id: CallId) {
         let (recording, now) = (RecordingId(self.mint()), self.meta.now);
+        let queue = self
+            .calls
+            .get(&id)
+            .and_then(|call| self.recorded_queue(call))
+            .cloned();
         let Some(call) = self.calls.get_mut_quietly(&id) else {
             return;
         };
         call.recording.id = Some(recording);
         call.recording.began_at = now;
-        let queue = call.visit.as_ref().map(|visit| visit.queue.clone());
         call.recording.queues.extend(queue);
-        self.batch.recordings.extend(RecordingRow::of(call, None));
+        self.save_recording(id, None);
         let fields = [("recording", Value::from(recording.to_string()))];
         self.event("call.recorded", id, fields);
     }

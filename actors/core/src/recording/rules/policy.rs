@@ -48,9 +48,7 @@ impl State {
 
     fn rule_without_agents(&self, call: &CallRow) -> Option<RecordRule> {
         let site = self.site(&call.tenant)?;
-        let talks = call.transfers.iter().filter_map(|one| one.talk.as_ref());
-        let earlier = talks.rev().filter_map(|talk| talk.queue.as_ref());
-        let queues = call.visit.iter().map(|visit| &visit.queue).chain(earlier);
+        let queues = call.attribution().inbound_queues();
         let mut queues = queues.map(|queue| site.queues.get(queue)?.record);
         let numbers = number_rule(site, call);
         if !self.has_level(2) {
@@ -61,7 +59,7 @@ impl State {
             .max(queues.flatten().next())
             .max(campaign_rule(site, call));
         let of_client = || {
-            let client = call.client.clone().or_else(|| self.called_out_for(call))?;
+            let client = self.client_in_queue(call, None)?;
             site.clients.get(&client)?.record
         };
         own.or_else(of_client).max(call.recording.inherited)
@@ -93,7 +91,7 @@ fn number_rule(site: &Site, call: &CallRow) -> Option<RecordRule> {
 
 /// The rule of the call's campaign, which defaults to that of the campaign's queue.
 fn campaign_rule(site: &Site, call: &CallRow) -> Option<RecordRule> {
-    let campaign = site.campaign(&call.task.as_ref()?.campaign)?;
+    let campaign = site.campaign(call.attribution().campaign?)?;
     campaign
         .record
         .or_else(|| site.queues.get(campaign.queue.as_ref()?)?.record)

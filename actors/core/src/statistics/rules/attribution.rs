@@ -28,6 +28,17 @@ impl State {
         if cdr.agent.is_none() && cdr.queue.is_none() {
             cdr.agent = self.direct_agent(call);
         }
+        if cdr.client.is_some()
+            && self.has_level(3)
+            && let Some(site) = self.site(&cdr.tenant)
+        {
+            let queues = cdr.attribution().queues();
+            let unowned = queues
+                .filter(|queue| site.client_of_queue(queue).is_none())
+                .cloned()
+                .collect();
+            cdr.unowned_queues = Some(unowned);
+        }
         let at = self.meta.now;
         let counted = |agent, fact| Counted {
             at,
@@ -102,7 +113,7 @@ fn is_self_service(cdr: &CdrRow) -> bool {
     );
     ended_normally
         && cdr.legs.len() == 1
-        && cdr.queues().next().is_none()
+        && cdr.attribution().routed_queues().next().is_none()
         && cdr
             .menus
             .iter()

@@ -143,10 +143,12 @@ impl State {
         {
             let goal = &target.goal;
             let own = match goal.metric {
-                Metric::Abandonment if cdr.queues().next().is_none() => Sample {
-                    misses: u64::from(is_lost_in_ivr(cdr, &mark.script)),
-                    size: 1,
-                },
+                Metric::Abandonment if cdr.attribution().routed_queues().next().is_none() => {
+                    Sample {
+                        misses: u64::from(is_lost_in_ivr(cdr, &mark.script)),
+                        size: 1,
+                    }
+                }
                 _ => sample_of_facts(goal, &site, &cdr.counted),
             };
             if own.misses > 0 {

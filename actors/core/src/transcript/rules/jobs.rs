@@ -27,7 +27,8 @@ impl State {
         let site = self
             .site(&recording.tenant)
             .filter(|_| !recording.is_message)?;
-        site.transcription_for(recording).cloned()
+        site.transcription_for(recording, self.has_level(3))
+            .cloned()
     }
 
     /// Queues a call recording that has just been written, if it has ended.

@@ -43,10 +43,10 @@ fn matches_filter(query: &ConversationQuery, row: &ConversationRow) -> bool {
         && query
             .queue
             .as_deref()
-            .is_none_or(|name| row.queues.iter().any(|queue| queue.as_str() == name))
+            .is_none_or(|name| row.attribution().has_queue(name))
         && query.agent.as_deref().is_none_or(|id| {
-            row.agents
-                .iter()
+            row.attribution()
+                .agents()
                 .chain(row.holder())
                 .any(|agent| agent.as_str() == id)
         })

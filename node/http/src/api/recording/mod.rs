@@ -52,11 +52,8 @@ routes! {
 type Shared = State<Arc<NodeContext>>;
 
 fn matches_query(query: &RecordingQuery, row: &RecordingRow) -> bool {
-    let is_queue = |queue: &String| {
-        let mut queues = row.queue.iter().chain(&row.queues);
-        queues.any(|own| own.as_str() == queue)
-    };
-    let is_agent = |agent: &String| row.agents.iter().any(|own| own.as_str() == agent);
+    let is_queue = |queue: &String| row.attribution().has_queue(queue.as_str());
+    let is_agent = |agent: &String| row.attribution().has_agent(agent.as_str());
     query.queue.as_ref().is_none_or(is_queue) && query.agent.as_ref().is_none_or(is_agent)
 }
 

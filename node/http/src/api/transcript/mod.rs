@@ -229,13 +229,8 @@ impl Search {
     }
 
     fn covers(&self, row: &RecordingRow) -> bool {
-        let has_queue = |name: &str| {
-            row.queue
-                .iter()
-                .chain(&row.queues)
-                .any(|own| own.as_str() == name)
-        };
-        let has_agent = |name: &str| row.agents.iter().any(|own| own.as_str() == name);
+        let has_queue = |name: &str| row.attribution().has_queue(name);
+        let has_agent = |name: &str| row.attribution().has_agent(name);
         row.training.is_none()
             && self.bearer.scope.sees_recording(row)
             && self.to.is_none_or(|to| row.began_at < to)

@@ -64,7 +64,7 @@ pub fn terms(words: &[&str], site: &Arc<Site>, mask: &Mask) -> Vec<Term> {
 
 impl Facets {
     pub(super) fn fits(&self, rows: &dyn RowsRead, scope: &AccessScope, row: &CdrRow) -> bool {
-        let campaign = row.task.as_ref().map(|task| task.campaign.as_str());
+        let campaign = row.attribution().campaign.map(|campaign| campaign.as_str());
         (self.campaign.is_none() || self.campaign.as_deref() == campaign)
             && (self.ivr.is_none() || self.ivr == ivr_entry(row))
             && self
@@ -84,8 +84,8 @@ impl Facets {
     /// Only what the reader is shown can match; repeated searches would reveal anything else.
     fn matches(&self, rows: &dyn RowsRead, scope: &AccessScope, row: &CdrRow, term: &Term) -> bool {
         let has = |text: &str| text.to_lowercase().contains(&term.text);
-        if row.queues().any(|queue| has(queue.as_str()))
-            || row.agents().any(|agent| has(agent.as_str()))
+        if row.attribution().queues().any(|queue| has(queue.as_str()))
+            || row.attribution().agents().any(|agent| has(agent.as_str()))
             || row
                 .final_outcomes()
                 .iter()
@@ -106,6 +106,7 @@ impl Facets {
                 && (is_in(&row.from) || is_in(&row.to));
         }
         let mut agents = row
+            .attribution()
             .agents()
             .filter_map(|agent| agent_name(&self.site, agent));
         row.disposition.as_str().starts_with(&term.text)

@@ -132,12 +132,9 @@ impl Filter {
         }
         self.fits_otherwise(row)
             && self.is_in_time(row.started_at)
-            && is(&self.queue, &|queue| {
-                row.queues().any(|own| own.as_str() == queue)
-            })
+            && is(&self.queue, &|queue| row.attribution().has_queue(queue))
             && is(&self.agent, &|agent| {
-                row.agents().any(|own| own.as_str() == agent)
-                    || legs().any(|leg| is_offer_to(leg, agent))
+                row.attribution().has_agent(agent) || legs().any(|leg| is_offer_to(leg, agent))
             })
             && self.team.as_ref().is_none_or(|team| {
                 let offered = legs().filter_map(|leg| match &leg.role {
@@ -147,7 +144,10 @@ impl Filter {
                     | LegRole::Trunk(..)
                     | LegRole::Supervisor(_) => None,
                 });
-                row.agents().chain(offered).any(|own| team.contains(own))
+                row.attribution()
+                    .agents()
+                    .chain(offered)
+                    .any(|own| team.contains(own))
             })
     }
 
@@ -155,14 +155,23 @@ impl Filter {
     fn is_counted(&self, row: &CdrRow, figure: Countable) -> bool {
         if figure == Countable::Outcomes {
             return row.counted_outcomes().iter().any(|one| {
-                // The figures of a client company are those of its queues.
-                (self.client.is_none() || one.queue.is_some())
+                (self.client.is_none() || one.queue.is_some() || one.client.is_some())
                     && self.matches_outcome(&one.name)
                     && self.fits_figure(row.ended_at, one.queue.as_ref(), Some(&one.agent))
             });
         }
         let mut facts = row.counted.iter().filter(|one| figure.counts(one.fact));
-        facts.any(|one| self.fits_figure(one.at, one.queue.as_ref(), one.agent.as_ref()))
+        let campaign_queue = row
+            .attribution()
+            .campaign_queue
+            .filter(|_| figure == Countable::Outbound);
+        facts.any(|one| {
+            self.fits_figure(
+                one.at,
+                one.queue.as_ref().or(campaign_queue),
+                one.agent.as_ref(),
+            )
+        })
     }
 
     fn is_in_time(&self, at: TimeMs) -> bool {

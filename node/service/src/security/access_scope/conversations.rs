@@ -9,15 +9,8 @@ use super::AccessScope;
 impl AccessScope {
     /// True if a conversation is not hidden. An agent sees those they are offered or have handled.
     pub fn sees_conversation(&self, row: &ConversationRow) -> bool {
-        match self {
-            Self::Everything => true,
-            Self::Queues(queues) => !queues.is_disjoint(&row.queues),
-            Self::Client(part) => part.has(
-                row.client.as_ref(),
-                row.queues.iter().filter(|queue| !queue.as_str().is_empty()),
-            ),
-            Self::Agent(own) => row.holder() == Some(own) || row.agents.contains(own),
-        }
+        self.sees_attributed(row.attribution())
+            || matches!(self, Self::Agent(own) if row.holder() == Some(own))
     }
 
     pub(super) fn sees_conversation_event<'t>(

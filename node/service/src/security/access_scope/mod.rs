@@ -16,6 +16,7 @@ use std::sync::Arc;
 use strowger_core::acd::abandoned::UnreachedRow;
 use strowger_core::acd::agent::{Activity, AgentRow};
 use strowger_core::acd::outage::OutageRow;
+use strowger_core::attribution::Attribution;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{CallRow, LegRole};
 use strowger_core::ids::{AgentId, CallId, CampaignName, ClientName, Extension, QueueName};
@@ -297,11 +298,15 @@ impl AccessScope {
 
     /// True if the record of a call is not hidden.
     pub fn sees_record(&self, row: &CdrRow) -> bool {
+        self.sees_attributed(row.attribution())
+    }
+
+    fn sees_attributed(&self, attribution: Attribution<'_>) -> bool {
         match self {
             Self::Everything => true,
-            Self::Queues(queues) => row.queues().any(|queue| queues.contains(queue)),
-            Self::Client(part) => part.has(row.client.as_ref(), row.queues()),
-            Self::Agent(own) => row.agents().any(|agent| agent == own),
+            Self::Queues(queues) => attribution.queues().any(|queue| queues.contains(queue)),
+            Self::Client(part) => part.has(attribution.client, attribution.routed_queues()),
+            Self::Agent(own) => attribution.has_agent(own.as_str()),
         }
     }
 
@@ -311,12 +316,18 @@ impl AccessScope {
         if let Some(training) = &row.training {
             return self.sees_training(training);
         }
+        let attribution = row.attribution();
         match self {
             _ if row.is_message => false,
             Self::Everything => true,
-            Self::Queues(queues) => !row.queues.is_empty() && row.queues.is_subset(queues),
-            Self::Client(part) => part.has(row.client.as_ref(), row.queues.iter()),
-            Self::Agent(own) => row.agents.contains(own),
+            Self::Queues(queues) => {
+                attribution.queue().is_some()
+                    && attribution
+                        .handling_queues()
+                        .all(|queue| queues.contains(queue))
+            }
+            Self::Client(part) => part.has(attribution.client, attribution.inbound_queues()),
+            Self::Agent(own) => attribution.has_agent(own.as_str()),
         }
     }
 
@@ -383,27 +394,12 @@ impl AccessScope {
             return self.sees_training(training);
         }
         let Self::Agent(own) = self else {
-            let origin = call
-                .callback
-                .and_then(|origin| state.callbacks.get(&origin));
-            let talks = call.transfers.iter().filter_map(|one| one.talk.as_ref());
-            let visit = call.visit.as_ref().map(|visit| &visit.queue);
-            let queues = visit
-                .into_iter()
-                .chain(origin.map(|origin| &origin.queue))
-                .chain(
-                    call.outage
-                        .as_ref()
-                        .and_then(|heard| heard.queue.as_ref())
-                        .filter(|_| visit.is_none()),
-                )
-                .chain(talks.filter_map(|talk| talk.queue.as_ref()));
+            let attribution = state.live_attribution(call);
             if let Self::Client(part) = self {
-                let left = call.exits.iter().map(|exit| &exit.queue);
-                return part.has(call.client.as_ref(), queues.chain(left));
+                return part.has(attribution.client, attribution.routed_queues());
             }
-            return queues
-                .chain(state.campaign_queue(call))
+            return attribution
+                .handling_queues()
                 .any(|queue| self.has_queue(queue));
         };
         // Calls at another extension are not the agent's: anybody could sign in there to see them.
@@ -416,6 +412,7 @@ impl AccessScope {
         let calls = call.task.as_ref().is_some_and(|task| task.agent == *own);
         calls
             || call.agent.as_ref() == Some(own)
+            || call.receivers.iter().any(|receiver| receiver.agent == *own)
             || call.from.extension.as_ref().is_some_and(is_station)
             || call
                 .legs
@@ -717,6 +714,7 @@ mod tests {
                 copies: BTreeSet::new(),
                 samples: 0,
                 is_message: false,
+                campaign_queue: None,
                 training: None,
                 archive: None,
                 answers: None,

@@ -31,9 +31,7 @@ impl AccessScope {
                 .iter()
                 .chain(&work.trainee_queues)
                 .any(|queue| queues.contains(queue)),
-            Self::Client(part) => {
-                !work.is_shared && part.has(work.client.as_ref(), work.queue.iter())
-            }
+            Self::Client(part) => !work.is_shared && work.client.as_ref() == Some(&part.name),
             Self::Agent(own) => work.agent == *own,
         }
     }

@@ -104,7 +104,7 @@ fn plain_call(
         now_to: changed.to.map(|end| agent_activity::party_at(row, end)),
         calls_out: is_called_back || agent_activity::calls_outside(row),
         started_at: row.started_at.rfc3339(),
-        queue: visit.map(|visit| visit.queue.to_string()),
+        queue: row.current_queue().map(ToString::to_string),
         agent: row
             .agent
             .as_ref()
@@ -208,7 +208,7 @@ pub fn cdr(key: &[u8], row: &CdrRow) -> api::Cdr {
         total_wait_ms: row.total_wait_ms(),
         talk_ms: row.talk_ms,
         wrap_ms: row.counted.iter().map(wrapped_ms).sum(),
-        queue: row.queue.as_ref().map(ToString::to_string),
+        queue: row.attribution().queue().map(ToString::to_string),
         agent: row.agent.as_ref().map(ToString::to_string),
         trunk: row
             .way_out()

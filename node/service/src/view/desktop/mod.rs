@@ -160,8 +160,7 @@ pub fn desk(state: &State, now: TimeMs, name: &str) -> Option<(api::Desk, Rest)>
     // The values of the call follow.
     desk.pop = spec.and_then(|spec| spec.pop.clone());
     let ended = last.and_then(|last| last.task.as_ref());
-    let task = own.map_or(ended, |(call, _)| call.task.as_ref());
-    let task = task.filter(|task| task.agent == id);
+    let task = own.map_or(ended, |(call, _)| state.task_handled_by(call, &id, queue));
     rest.task = task.map(|task| task.id);
     tasks::put_on_desk(&mut desk, (state, site), &(agent.tenant.clone(), id), task);
     let at = own.map(|(call, leg)| (state, call, leg));
@@ -335,7 +334,13 @@ fn queue_of<'r>(agent: &'r AgentRow, call: &'r CallRow) -> Option<&'r QueueName>
         Activity::Idle | Activity::WrapUp(_) => false,
     };
     let visit = call.visit.as_ref().map(|visit| &visit.queue);
-    visit.or(agent.serving.as_ref().filter(|_| serves))
+    let receiver = call
+        .receivers
+        .iter()
+        .find(|receiver| receiver.agent == agent.id);
+    visit
+        .or(agent.serving.as_ref().filter(|_| serves))
+        .or_else(|| receiver?.queue.as_ref())
 }
 
 /// True if the agent calls, or calls back.
