@@ -13,6 +13,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use strowger_api::ops::{self, Request};
 use strowger_api::{ErrorBody, Problem};
 use ureq::unversioned::resolver::DefaultResolver;
 use ureq::unversioned::transport::{ConnectionDetails, Connector, TcpConnector, Transport};
@@ -33,30 +34,6 @@ pub struct Client {
     attached: Arc<AtomicUsize>,
     /// How long it waits for what it reads, if that is not as long as usual.
     patience: Option<Duration>,
-}
-
-/// The HTTP method of a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verb {
-    /// Reads.
-    Get,
-    /// Triggers an action.
-    Post,
-    /// Replaces.
-    Put,
-    /// Changes a part.
-    Patch,
-    /// Removes.
-    Delete,
-}
-
-/// Whether a request may be repeated when no answer comes.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Repeat {
-    /// Sending it twice does no harm.
-    Harmless,
-    /// It may have been carried out already.
-    Doubtful,
 }
 
 /// An attempt that got no answer.
@@ -158,16 +135,16 @@ impl Client {
 
     /// True if `path` is answered at `endpoint`, by a node that accepts the token.
     pub fn is_served(&self, endpoint: &Endpoint, path: &str) -> bool {
-        let answer = self.attempt(endpoint, Verb::Get, path, None::<&()>);
+        let answer = self.attempt(endpoint, "GET", path, None::<&()>);
         matches!(answer, Ok((200, _)))
     }
 
-    /// Reads `path` and decodes the answer.
+    /// Reads a stored [`Request::target`].
     ///
     /// # Errors
     /// Any [`Failure`] of a request.
     pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
-        self.request(Verb::Get, path, None::<&()>, Repeat::Harmless)
+        self.request("GET", path, None::<&()>)
     }
 
     /// Reads `path` from one node only.
@@ -176,7 +153,7 @@ impl Client {
     /// Any [`Failure`] of a request.
     pub fn get_from<T: DeserializeOwned>(&self, index: usize, path: &str) -> Result<T, Failure> {
         let endpoint = self.endpoint(index);
-        match self.attempt(&endpoint, Verb::Get, path, None::<&()>) {
+        match self.attempt(&endpoint, "GET", path, None::<&()>) {
             Ok((status, text)) => judge(&endpoint, status, &text),
             Err(missed) => Err(Failure::NoNode {
                 tried: format!("{endpoint} {}", missed.why),
@@ -184,25 +161,47 @@ impl Client {
         }
     }
 
-    /// Sends `body` to `path`.
+    /// Sends a request without a body.
     ///
     /// # Errors
     /// Any [`Failure`] of a request.
-    pub fn post(&self, path: &str, body: &impl Serialize) -> Result<Value, Failure> {
-        self.send(Verb::Post, path, Some(body))
+    pub fn call<R: DeserializeOwned>(&self, request: Request<R>) -> Result<R, Failure> {
+        self.send(request.cast(), &serde_json::json!({}))
     }
 
-    /// Sends `body`, if any, to `path` with `verb`.
+    /// Sends a request with its body.
     ///
     /// # Errors
     /// Any [`Failure`] of a request.
-    pub fn send(
+    pub fn send<R: DeserializeOwned, B: Serialize>(
         &self,
-        verb: Verb,
-        path: &str,
-        body: Option<&impl Serialize>,
-    ) -> Result<Value, Failure> {
-        self.request(verb, path, body, Repeat::Doubtful)
+        request: Request<R, B>,
+        body: &B,
+    ) -> Result<R, Failure> {
+        self.request(request.method(), request.target(), Some(body))
+    }
+
+    /// As [`Client::call`], and also returns the JSON, to print it with the fields that `R` lacks.
+    ///
+    /// # Errors
+    /// Any [`Failure`] of a request.
+    pub fn call_with_json<R: DeserializeOwned>(
+        &self,
+        request: Request<R>,
+    ) -> Result<(R, Value), Failure> {
+        let json = self.call(request.json())?;
+        Ok((self.decode(&json)?, json))
+    }
+
+    /// Decodes a response that was kept as JSON.
+    ///
+    /// # Errors
+    /// [`Failure::Garbled`].
+    pub fn decode<R: DeserializeOwned>(&self, json: &Value) -> Result<R, Failure> {
+        serde_json::from_value(json.clone()).map_err(|error| Failure::Garbled {
+            url: self.endpoint(self.attached()).to_string(),
+            why: error.to_string(),
+        })
     }
 
     /// Copies the answer at `path` into `file`, from the first node that gives one. Returns the ms of damaged audio in it.
@@ -252,22 +251,29 @@ impl Client {
     /// Posts a file as the raw request body.
     ///
     /// # Errors
-    /// As for [`Client::post`].
-    pub fn upload(&self, path: &str, file: &[u8]) -> Result<Value, Failure> {
-        self.request(Verb::Post, path, Some(&RawFile(file)), Repeat::Doubtful)
+    /// As for [`Client::send`].
+    pub fn upload(
+        &self,
+        request: Request<Value, ops::FileBody>,
+        file: &[u8],
+    ) -> Result<Value, Failure> {
+        self.request(request.method(), request.target(), Some(&RawFile(file)))
     }
 
-    fn request<T: DeserializeOwned>(
+    /// Sends a stored request. GET and DELETE ignore the body.
+    ///
+    /// # Errors
+    /// Any [`Failure`] of a request.
+    pub fn request<T: DeserializeOwned>(
         &self,
-        verb: Verb,
+        method: &str,
         path: &str,
         body: Option<&impl Payload>,
-        repeat: Repeat,
     ) -> Result<T, Failure> {
         let mut tried = Vec::new();
         let mut unavailable = None;
         for (index, endpoint) in self.in_turn() {
-            match self.attempt(&endpoint, verb, path, body) {
+            match self.attempt(&endpoint, method, path, body) {
                 Ok((503, text)) => {
                     unavailable = unavailable.or(Some(refusal(&endpoint, 503, &text)));
                 }
@@ -275,7 +281,7 @@ impl Client {
                     self.attach(index);
                     return judge(&endpoint, status, &text);
                 }
-                Err(missed) if missed.sent && repeat == Repeat::Doubtful => {
+                Err(missed) if missed.sent && method != "GET" => {
                     return Err(Failure::NoAnswer {
                         url: endpoint.to_string(),
                         why: missed.why,
@@ -292,16 +298,16 @@ impl Client {
     fn attempt(
         &self,
         endpoint: &Endpoint,
-        verb: Verb,
+        method: &str,
         path: &str,
         body: Option<&impl Payload>,
     ) -> Result<(u16, String), Missed> {
         let url = endpoint.url(path);
         let bearer = self.access.token.as_ref().map(Token::header);
-        let answer = match body {
+        let answer = match body.filter(|_| !matches!(method, "GET" | "DELETE")) {
             None => {
-                let mut request = match verb {
-                    Verb::Delete => self.agent.delete(&url),
+                let mut request = match method {
+                    "DELETE" => self.agent.delete(&url),
                     _ => self.agent.get(&url),
                 };
                 if let Some(bearer) = &bearer {
@@ -313,10 +319,10 @@ impl Client {
                 request.call()
             }
             Some(body) => {
-                let mut request = match verb {
-                    Verb::Put => self.agent.put(&url),
-                    Verb::Patch => self.agent.patch(&url),
-                    Verb::Get | Verb::Post | Verb::Delete => self.agent.post(&url),
+                let mut request = match method {
+                    "PUT" => self.agent.put(&url),
+                    "PATCH" => self.agent.patch(&url),
+                    _ => self.agent.post(&url),
                 };
                 if let Some(bearer) = &bearer {
                     request = request.header("Authorization", bearer);
@@ -347,7 +353,7 @@ impl Client {
 }
 
 /// A request body with its media type.
-trait Payload {
+pub trait Payload {
     fn encode(&self) -> serde_json::Result<(&'static str, Vec<u8>)>;
 }
 
@@ -482,27 +488,18 @@ fn advice(status: u16) -> &'static str {
     }
 }
 
-/// Escapes `text` for use as one segment of a path.
-pub fn segment(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~') {
-            escaped.push(char::from(byte));
-        } else {
-            escaped.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    escaped
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn segments_are_escaped() {
-        assert_eq!(segment("call_01H"), "call_01H");
-        assert_eq!(segment("../a b/東"), "..%2Fa%20b%2F%E6%9D%B1");
+        let request = ops::customer_show("../a b/東_1")
+            .params(&[("after", Some("a&b".to_owned())), ("limit", None)]);
+        assert_eq!(
+            request.param("limit", 5).target(),
+            "/v1/customers/..%2Fa%20b%2F%E6%9D%B1_1?after=a%26b&limit=5"
+        );
     }
 
     #[test]

@@ -8,14 +8,13 @@
 use std::net::{IpAddr, ToSocketAddrs};
 use std::time::Duration;
 
+use strowger_api::ops;
+
 use crate::client::Client;
 use crate::endpoint::Endpoint;
 use crate::error::Failure;
 use crate::files::{self, Remembered};
 use crate::limits;
-
-/// The operation that names the addresses of all nodes. They serve the interface at the same port.
-const ADDRESSES: &str = "/v1/nodes/addresses";
 
 /// Adds the nodes that were remembered with the token of this client.
 pub fn recall(client: &Client) {
@@ -67,7 +66,7 @@ pub fn learn(client: &Client) -> Result<(), Failure> {
 pub fn found(client: &Client, timeout: Duration) -> Result<Vec<Endpoint>, Failure> {
     // A screen that uses this client stays attached where it is.
     let client = client.beside(timeout)?;
-    let addresses: Vec<String> = client.get(ADDRESSES)?;
+    let addresses = client.call(ops::node_addresses())?;
     let teller = client.endpoint(client.attached());
     let has_authority = !client.access().roots.is_empty();
     let others = elsewhere(&teller, &addresses).into_iter();
@@ -77,7 +76,7 @@ pub fn found(client: &Client, timeout: Duration) -> Result<Vec<Endpoint>, Failur
     let asked = others.take(limits::ENDPOINTS_MAX - 1).map(|node| {
         let (client, is_known) = (client.clone(), known.contains(&node));
         std::thread::spawn(move || {
-            let is_reached = is_known || client.is_served(&node, ADDRESSES);
+            let is_reached = is_known || client.is_served(&node, ops::node_addresses().target());
             is_reached.then_some(node)
         })
     });

@@ -4,7 +4,7 @@
 
 use futures_util::StreamExt;
 use serde_json::Value;
-use strowger_api::{ErrorBody, Event};
+use strowger_api::{ErrorBody, Event, ops};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
@@ -14,7 +14,6 @@ use tokio_tungstenite::tungstenite::http::header::{AUTHORIZATION, HeaderValue};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{Error as WsError, Message};
 
-use crate::client::segment;
 use crate::endpoint::{Access, Endpoint};
 use crate::error::{Exit, Failure};
 use crate::limits;
@@ -123,7 +122,7 @@ async fn connect(
         tried: format!("{endpoint} {why}"),
     };
     let wire = dial(access, endpoint).await.map_err(unreachable)?;
-    let path = format!("/v1/events?from={}", segment(from));
+    let path = ops::events().param("from", from).to_string();
     let mut request = endpoint
         .ws_url(&path)
         .into_client_request()

@@ -24,23 +24,23 @@ mod words;
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
+use app::{App, Effect, Msg};
 use crossterm::event::{Event, EventStream, MouseButton, MouseEventKind};
+use draw::Look;
 use futures_util::StreamExt;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use strowger_api::{Action, CasePage, CaseWish, Command, Desk};
+use strowger_api::{Action, CasePage, CaseWish, Command, ops};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::{self, Sender};
 use tokio::task::JoinHandle;
+use words::Language;
 
-use crate::client::{Client, Verb, segment};
+use crate::client::Client;
 use crate::console::terminal::Screen;
 use crate::console::{app as news, feed};
 use crate::error::Failure;
 use crate::limits;
-use app::{App, Effect, Msg};
-use draw::Look;
-use words::Language;
 
 /// The screen is redrawn this often even without messages, because it shows times.
 const REDRAW_MS: i64 = 200;
@@ -183,7 +183,7 @@ fn heard(event: &news::Msg) -> Option<Msg> {
 fn look_at_desk(client: &Client, to: &Sender<Msg>) {
     let (client, to) = (client.clone(), to.clone());
     tokio::task::spawn_blocking(move || {
-        let read = client.get::<Desk>("/v1/desk");
+        let read = client.call(ops::agent_desk());
         let node = client.endpoint(client.attached()).host;
         // If the screen has ended, nobody needs the message.
         let _ = to.blocking_send(Msg::Read(node, Box::new(read)));
@@ -194,7 +194,7 @@ fn look_at_desk(client: &Client, to: &Sender<Msg>) {
 fn search(client: &Client, question: String, to: &Sender<Msg>) {
     let (client, to) = (client.clone(), to.clone());
     tokio::task::spawn_blocking(move || {
-        let found = client.get(&format!("/v1/faq?limit=5&q={}", segment(&question)));
+        let found = client.call(ops::faq_list().param("limit", 5).param("q", &question));
         let _ = to.blocking_send(Msg::Found(found));
     });
 }
@@ -203,14 +203,13 @@ fn search(client: &Client, question: String, to: &Sender<Msg>) {
 fn products(client: &Client, call: &str, words: String, to: &Sender<Msg>) {
     let (client, to) = (client.clone(), to.clone());
     // A digit chooses one.
-    let path = format!(
-        "/v1/desk/products?limit=9&call={}&q={}",
-        segment(call),
-        segment(&words)
-    );
+    let request = ops::product_search()
+        .param("limit", 9)
+        .param("call", call)
+        .param("q", &words);
     let call = call.to_owned();
     tokio::task::spawn_blocking(move || {
-        let found = client.get(&path);
+        let found = client.call(request);
         let _ = to.blocking_send(Msg::Products(call, words, found));
     });
 }
@@ -218,9 +217,9 @@ fn products(client: &Client, call: &str, words: String, to: &Sender<Msg>) {
 /// Reads a case with its notes; the answer becomes a message.
 fn open(client: &Client, case: &str, to: &Sender<Msg>) {
     let (client, to) = (client.clone(), to.clone());
-    let path = format!("/v1/cases/{}", segment(case));
+    let request = ops::case_show(case);
     tokio::task::spawn_blocking(move || {
-        let read = client.get(&path);
+        let read = client.call(request);
         let _ = to.blocking_send(Msg::Opened(Box::new(read)));
     });
 }
@@ -229,7 +228,7 @@ fn open(client: &Client, case: &str, to: &Sender<Msg>) {
 fn list_cases(client: &Client, to: &Sender<Msg>) {
     let (client, to) = (client.clone(), to.clone());
     tokio::task::spawn_blocking(move || {
-        let read = client.get("/v1/cases?mine=true&limit=50");
+        let read = client.call(ops::case_list().param("mine", true).param("limit", 50));
         let cases = read.map(|page: CasePage| page.cases);
         let _ = to.blocking_send(Msg::Listed(cases));
     });
@@ -238,15 +237,9 @@ fn list_cases(client: &Client, to: &Sender<Msg>) {
 /// Changes a case; the answer becomes a message.
 fn change(client: &Client, case: &str, wish: Box<CaseWish>, to: &Sender<Msg>) -> JoinHandle<()> {
     let (client, to) = (client.clone(), to.clone());
-    let path = format!("/v1/cases/{}", segment(case));
+    let request = ops::case_edit(case);
     tokio::task::spawn_blocking(move || {
-        let changed = client.send(Verb::Patch, &path, Some(&*wish));
-        let changed = changed.and_then(|case| {
-            serde_json::from_value(case).map_err(|error| Failure::Garbled {
-                url: path.clone(),
-                why: error.to_string(),
-            })
-        });
+        let changed = client.send(request, &*wish);
         let _ = to.blocking_send(Msg::Opened(Box::new(changed)));
     })
 }
@@ -260,7 +253,7 @@ fn give(client: &Client, actions: Vec<Action>, to: &Sender<Msg>) -> JoinHandle<(
                 id: crate::cli::command_id(),
                 action: action.clone(),
             };
-            client.post("/v1/commands", &command).map(drop)
+            client.send(ops::command().json(), &command).map(drop)
         });
         let _ = to.blocking_send(Msg::Given(actions, outcome));
     })

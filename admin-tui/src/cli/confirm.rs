@@ -3,10 +3,9 @@
 use std::io::{self, BufRead, IsTerminal, Read};
 
 use serde_json::Value;
+use strowger_api::ops;
 
 use super::Session;
-use super::crm::customer::with_query;
-use crate::client::segment;
 use crate::error::Failure;
 use crate::{limits, render};
 
@@ -34,14 +33,12 @@ pub fn people(
     number: Option<&str>,
 ) -> Result<String, Failure> {
     let found: Vec<Value> = match customer {
-        Some(id) => vec![
-            session
-                .client
-                .get(&format!("/v1/customers/{}", segment(id)))?,
-        ],
+        Some(id) => vec![session.client.call(ops::customer_show(id).json())?],
         None => {
             let query = [("number", number.map(str::to_owned))];
-            session.client.get(&with_query("/v1/customers", &query))?
+            session
+                .client
+                .call(ops::customer_list().params(&query).json_items())?
         }
     };
     if found.is_empty() {

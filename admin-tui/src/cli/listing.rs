@@ -6,9 +6,9 @@ use std::io::{self, IsTerminal};
 use std::thread::sleep;
 
 use serde_json::{Value, json};
+use strowger_api::ops::{self, Request};
 
 use super::Session;
-use super::crm::customer::with_query;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Shape, shape};
@@ -139,13 +139,8 @@ pub struct CallList {
 /// Lists agents.
 pub fn agents(session: &Session, asked: &AgentList) -> Result<Exit, Failure> {
     let is_meant = |one: &Value| asked.state.as_ref().is_none_or(|state| state.has(one));
-    let path = with_query("/v1/agents", &[("queue", asked.queue.clone())]);
-    list(
-        session,
-        (path.as_str(), &shape::AGENT),
-        &asked.order,
-        is_meant,
-    )
+    let request = ops::agent_list().params(&[("queue", asked.queue.clone())]);
+    list(session, (request, &shape::AGENT), &asked.order, is_meant)
 }
 
 /// Lists live calls.
@@ -165,17 +160,20 @@ pub fn calls(session: &Session, asked: &CallList) -> Result<Exit, Failure> {
         ("agent", asked.agent.clone()),
         ("client", asked.client.clone()),
     ];
-    let path = with_query("/v1/calls", &query);
     list(
         session,
-        (path.as_str(), &shape::CALL),
+        (ops::call_list().params(&query), &shape::CALL),
         &asked.order,
         is_meant,
     )
 }
 
 /// Lists what is at a path.
-pub fn any(session: &Session, list_at: (&str, &Shape), asked: &AnyList) -> Result<Exit, Failure> {
+pub fn any<T>(
+    session: &Session,
+    list_at: (Request<Vec<T>>, &Shape),
+    asked: &AnyList,
+) -> Result<Exit, Failure> {
     let wanted = asked.find.as_ref().map(|text| text.to_lowercase());
     let is_meant = |one: &Value| wanted.as_ref().is_none_or(|text| stands_in(one, text));
     list(session, list_at, &asked.order, is_meant)
@@ -183,10 +181,8 @@ pub fn any(session: &Session, list_at: (&str, &Shape), asked: &AnyList) -> Resul
 
 /// A list that the exchange gives in pages.
 pub struct Paged<'a> {
-    /// Its path.
-    pub path: &'a str,
-    /// The conditions.
-    pub query: &'a [(&'a str, Option<String>)],
+    /// The request, with its filters.
+    pub request: Request<Vec<Value>>,
     /// The field of a row that `after` names.
     pub cursor: &'a str,
     /// The last row that was read before.
@@ -210,10 +206,9 @@ pub fn paged(session: &Session, list: Paged<'_>, shape: &Shape) -> Result<Exit, 
     let has_more = loop {
         // One more than is wanted shows whether there are more.
         let part = (most - rows.len()).min(limits::RECORDS_PAGE - 1) + 1;
-        let mut query = list.query.to_vec();
-        query.push(("after", cursor(&rows).or_else(|| list.after.clone())));
-        query.push(("limit", Some(part.to_string())));
-        let page: Vec<Value> = session.client.get(&with_query(list.path, &query))?;
+        let after = cursor(&rows).or_else(|| list.after.clone());
+        let request = list.request.clone().params(&[("after", after)]);
+        let page = session.client.call(request.param("limit", part))?;
         let is_last = page.len() < part;
         rows.extend(page);
         if is_last || rows.len() > most {
@@ -274,13 +269,14 @@ fn same(one: &str, other: &str) -> bool {
     !one.is_empty() && !other.is_empty() && (one.ends_with(&other) || other.ends_with(&one))
 }
 
-pub(crate) fn list(
+pub(crate) fn list<T>(
     session: &Session,
-    (path, shape): (&str, &Shape),
+    (request, shape): (Request<Vec<T>>, &Shape),
     order: &Order,
     is_meant: impl Fn(&Value) -> bool,
 ) -> Result<Exit, Failure> {
     order.check(shape)?;
+    let path = request.target();
     shown(order, || {
         let mut items: Vec<Value> = session.client.get(path)?;
         items.retain(&is_meant);
@@ -293,7 +289,10 @@ pub(crate) fn list(
 /// A list as text. Where people often look for something else, an empty one says where that is.
 fn text_of(output: render::Output, (path, shape): (&str, &Shape), items: &[Value]) -> String {
     let text = render::list(output, shape, items);
-    if path == "/v1/phones" && items.is_empty() && output == render::Output::Table {
+    if path == ops::phone_list::OPERATION.path
+        && items.is_empty()
+        && output == render::Output::Table
+    {
         return format!(
             "{text}only provisioned phones are listed; `strowger registration list` shows all registered phones\n"
         );

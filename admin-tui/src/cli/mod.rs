@@ -31,16 +31,16 @@ mod trunk;
 mod voicemail;
 
 pub use self::recording::link_to_recording;
-pub use self::site::edit::{edit_request, objects_path, setting_text};
+pub use self::site::edit::{edit_request, objects_request, setting_text};
 
 use std::cell::OnceCell;
 use std::ffi::OsString;
 use std::time::Duration;
 
-use self::recording::RecordingVerb;
 use clap::{CommandFactory, FromArgMatches};
 use jiff::tz::TimeZone;
 use serde_json::Value;
+use strowger_api::ops::{self, Request};
 use strowger_api::{Action, Command};
 
 use self::args::{Args, Verb};
@@ -51,9 +51,10 @@ use self::outbound::campaign::CampaignVerb;
 use self::outbound::task::{OptOutVerb, TaskVerb};
 use self::pbx::extension::ExtensionVerb;
 use self::pbx::phone::PhoneVerb;
+use self::recording::RecordingVerb;
 use self::site::SiteVerb;
 use self::voicemail::MailboxVerb;
-use crate::client::{Client, segment};
+use crate::client::Client;
 use crate::endpoint::Access;
 use crate::error::{Exit, Failure};
 use crate::files::{self, Files};
@@ -256,17 +257,16 @@ fn patience(verb: &Verb) -> Duration {
 }
 
 impl Session {
-    /// Prints the list at `path`.
-    fn list(&self, path: &str, shape: &render::Shape) -> Result<Exit, Failure> {
-        let mut items: Vec<Value> = self.client.get(path)?;
+    /// Prints a list.
+    fn list<T>(&self, request: Request<Vec<T>>, shape: &render::Shape) -> Result<Exit, Failure> {
+        let mut items: Vec<Value> = self.client.call(request.json_items())?;
         self.localise(shape, &mut items);
         self.print(&render::list(self.output, shape, &items))
     }
 
-    /// Prints the item `id` of the list at `path`.
-    fn show(&self, path: &str, id: &str, shape: &render::Shape) -> Result<Exit, Failure> {
-        let item: Value = self.client.get(&format!("{path}/{}", segment(id)))?;
-        self.one(shape, &item)
+    /// Prints the requested object.
+    fn show<T>(&self, request: Request<T>, shape: &render::Shape) -> Result<Exit, Failure> {
+        self.one(shape, &self.client.call(request.json())?)
     }
 
     /// Gives times the site's clock if people are to read them. Programs get UTC.
@@ -282,7 +282,10 @@ impl Session {
 
     /// The time zone of the site. Without an answer times stay in UTC, and say so.
     fn zone(&self) -> TimeZone {
-        let cluster = self.client.get::<Value>("/v1/cluster").unwrap_or_default();
+        let cluster = self
+            .client
+            .call(ops::cluster_show().json())
+            .unwrap_or_default();
         let zone = cluster.get("timezone").and_then(Value::as_str);
         let zone = zone.and_then(|name| TimeZone::get(name).ok());
         zone.unwrap_or(TimeZone::UTC)
@@ -307,7 +310,7 @@ impl Session {
             id: command_id(),
             action,
         };
-        self.client.post("/v1/commands", &command)
+        self.client.send(ops::command().json(), &command)
     }
 
     fn outcome(&self, outcome: &Value) -> Result<Exit, Failure> {

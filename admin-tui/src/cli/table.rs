@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use strowger_api::ops::{self, Request};
 use strowger_api::{CustomerReject, ImportCheck, Problem};
 use strowger_table::date::DateOrder;
 use strowger_table::{Error, Locale, Options, Row, Schema, Source, Table};
@@ -63,11 +64,14 @@ impl TableArgs {
         session: &Session,
         notation: &NotationArgs,
     ) -> Result<Options, Failure> {
-        let site: Value = match session.client.get("/v1/cluster") {
+        let site: Value = match session.client.call(ops::cluster_show().json()) {
             // An agent may import cases, but not read this. On older nodes, the session has no locale.
             Err(Failure::Answered {
                 status: Some(403), ..
-            }) => session.client.get("/v1/session").unwrap_or_default(),
+            }) => session
+                .client
+                .call(ops::session_show().json())
+                .unwrap_or_default(),
             answer => answer?,
         };
         let [country, timezone] = ["country", "timezone"]
@@ -193,28 +197,23 @@ impl Retry {
 }
 
 /// Sends an idempotent request, and retries through a failover.
-pub(super) fn send<T: DeserializeOwned>(
+pub(super) fn send<T: DeserializeOwned, B: Serialize>(
     session: &Session,
-    path: &str,
-    body: &impl Serialize,
+    request: &Request<T, B>,
+    body: &B,
 ) -> Result<T, Failure> {
     let (client, mut retry) = (&session.client, Retry::default());
     loop {
-        match client.post(path, body) {
+        match client.request(request.method(), request.target(), Some(body)) {
             Err(failure) if retry.after(&failure) => {}
-            answer => {
-                return serde_json::from_value(answer?).map_err(|error| Failure::Garbled {
-                    url: client.endpoint(client.attached()).to_string(),
-                    why: error.to_string(),
-                });
-            }
+            answer => return client.decode(&answer?),
         }
     }
 }
 
 /// The rows that a node finds invalid. Nothing is stored.
 pub(super) fn check(session: &Session, rows: &ImportCheck) -> Result<Vec<CustomerReject>, Failure> {
-    send(session, "/v1/imports/check", rows)
+    send(session, &ops::import_check(), rows)
 }
 
 /// Prints the result of an import. JSON includes the reader's notes, such as an assumed date order.

@@ -12,6 +12,7 @@ mod service;
 use std::time::Instant;
 
 use serde_json::{Value, json};
+use strowger_api::ops::{self, Request};
 use strowger_api::{Action, Agent};
 
 use super::app::{App, Effect, Mode, Notice};
@@ -21,7 +22,6 @@ use super::target::{Kind, Target};
 use super::view::View;
 use super::views::{agent_label, page_name, thing_name};
 use super::words::{english, with_aliases};
-use crate::client::segment;
 use crate::error::{self, Failure};
 use crate::text;
 
@@ -39,14 +39,18 @@ const FIRST: i64 = i64::MAX;
 pub enum Order {
     /// A command.
     Command(Action),
-    /// Data for a path.
-    Post(String, Value),
-    /// Changes of the thing at a path.
-    Patch(String, Value),
-    /// Data in the place of those at a path.
-    Put(String, Value),
-    /// The end of the thing at a path.
-    Delete(String),
+    /// The method, target and body of another request.
+    Request(&'static str, String, Value),
+}
+
+impl Order {
+    fn send<R, B>(request: Request<R, B>, body: Value) -> Self {
+        Self::Request(request.method(), request.to_string(), body)
+    }
+
+    fn call<R>(request: Request<R>) -> Self {
+        Self::send(request, json!({}))
+    }
 }
 
 /// Something that the user does.
@@ -394,11 +398,7 @@ impl App {
                     "play recording of {call} on {at}",
                     &[("call", who.as_str()), ("at", at.as_str())],
                 );
-                Plan::Now(play(
-                    what,
-                    format!("/v1/recordings/{}/play", segment(&call)),
-                    &at,
-                ))
+                Plan::Now(play(what, ops::recording_play(&call), &at))
             }
             AtPhone::Message(id) => {
                 let who = page_name(&self.model, words, &Target::new(Kind::Message, &id));
@@ -406,11 +406,7 @@ impl App {
                     "play {message} on {at}",
                     &[("message", who.as_str()), ("at", at.as_str())],
                 );
-                Plan::Now(play(
-                    what,
-                    format!("/v1/messages/{}/play", segment(&id)),
-                    &at,
-                ))
+                Plan::Now(play(what, ops::mailbox_play(&id), &at))
             }
         }
     }
@@ -512,7 +508,7 @@ impl App {
             }
             Verb::Delete => Plan::Sure(Deed {
                 what: words.fill("delete {message}", &[("message", who.as_str())]),
-                order: Order::Delete(format!("/v1/messages/{}", segment(id))),
+                order: Order::call(ops::mailbox_delete(id)),
                 back: None,
             }),
             _ => self.no_plan(),
@@ -663,10 +659,9 @@ impl App {
                     "assign {message} to {to}",
                     &[("message", who.as_str()), ("to", answer.as_str())],
                 );
-                let path = format!("/v1/messages/{}/forward", segment(&message));
                 Plan::Now(Deed {
                     what,
-                    order: Order::Post(path, json!({ "to": answer })),
+                    order: Order::send(ops::mailbox_forward(&message), json!({ "to": answer })),
                     back: None,
                 })
             }
@@ -796,10 +791,10 @@ fn follow_site(hours: String) -> Action {
     }
 }
 
-fn play(what: String, path: String, at: &str) -> Deed {
+fn play(what: String, request: Request<Value, ops::PlayAt>, at: &str) -> Deed {
     Deed {
         what,
-        order: Order::Post(path, json!({ "at": at })),
+        order: Order::send(request, json!({ "at": at })),
         back: None,
     }
 }

@@ -2,7 +2,8 @@
 //! attached node. If one of them finds that node dead, it switches to the next, and the other
 //! follows. Meanwhile the client learns which nodes there are, so that one is enough to begin with.
 
-use strowger_api::{self as api, Command};
+use strowger_api as api;
+use strowger_api::{Command, ops};
 use tokio::sync::mpsc::Sender;
 
 use super::act::{Deed, Order};
@@ -10,7 +11,7 @@ use super::app::Msg;
 use super::due::Ask;
 use super::model::{Answer, Belongings, Causes, Steps, Told, Topic, Transcript};
 use super::trial::TrialPart;
-use crate::client::{Client, Verb, segment};
+use crate::client::Client;
 use crate::error::Failure;
 use crate::stream::{Delivery, EventStream};
 use crate::{limits, nodes};
@@ -38,19 +39,20 @@ fn transcript(client: &Client, path: &str) -> Result<Transcript, Failure> {
     let conversation: api::Conversation = client.get(path)?;
     let after = conversation.messages.saturating_sub(limits::MESSAGES_SHOWN);
     Ok(Transcript {
-        messages: client.get(&format!("{path}/messages?after={after}"))?,
+        messages: client
+            .call(ops::interaction_transcript(&conversation.id).param("after", after))?,
         // Not every role may read routing decisions.
         offers: client
-            .get(&format!("/v1/calls/{}/why", segment(&conversation.id)))
+            .call(ops::call_why(&conversation.id))
             .unwrap_or_default(),
         conversation,
     })
 }
 
 /// Disputes come first, however old they are.
-fn reviews(client: &Client, path: &str) -> Result<Vec<api::ReviewSummary>, Failure> {
-    let mut list: Vec<api::ReviewSummary> = client.get(&format!("{path}?state=disputed"))?;
-    let mut recent: Vec<api::ReviewSummary> = client.get(path)?;
+fn reviews(client: &Client) -> Result<Vec<api::ReviewSummary>, Failure> {
+    let mut list = client.call(ops::review_list().param("state", "disputed"))?;
+    let mut recent = client.call(ops::review_list())?;
     recent.retain(|review| list.iter().all(|listed| listed.id != review.id));
     list.extend(recent);
     Ok(list)
@@ -72,7 +74,7 @@ fn fetch(client: &Client, ask: &Ask) -> Result<Answer, Failure> {
         Topic::Trunks => Answer::Trunks(client.get(path)?),
         Topic::Conversations => Answer::Conversations(client.get(path)?),
         Topic::MessageProblems => Answer::MessageProblems(client.get(path)?),
-        Topic::Reviews => Answer::Reviews(reviews(client, path)?),
+        Topic::Reviews => Answer::Reviews(reviews(client)?),
         Topic::Review => Answer::Review(client.get(path)?),
         Topic::Transcript => Answer::Transcript(Box::new(transcript(client, path)?)),
         Topic::Actors => Answer::Actors(client.get(path)?),
@@ -90,7 +92,7 @@ fn fetch(client: &Client, ask: &Ask) -> Result<Answer, Failure> {
         Topic::Case => Answer::Case(client.get(path)?),
         Topic::CaseKinds => Answer::CaseKinds(client.get(path)?),
         Topic::Causes => {
-            let counted = |by: &str| client.get::<api::CaseCounts>(&format!("{path}?by={by}"));
+            let counted = |by: &str| client.call(ops::case_count().param("by", by));
             let (kinds, products) = (counted("kind")?.rows, counted("product")?.rows);
             Answer::Causes(Causes { kinds, products })
         }
@@ -102,26 +104,28 @@ fn fetch(client: &Client, ask: &Ask) -> Result<Answer, Failure> {
             Answer::Trial(TrialPart { path, part })
         }
         Topic::Steps => {
-            let (steps, segments) = (client.get(path)?, client.get("/v1/segments")?);
+            let (steps, segments) = (client.get(path)?, client.call(ops::segment_list())?);
             Answer::Steps(Box::new(Steps { steps, segments }))
         }
         Topic::Members => Answer::Members(Told::new(path, client.get(path)?)),
         Topic::Reports => Answer::Reports(client.get(path)?),
         Topic::Unwritten => Answer::Unwritten(client.get(path)?),
-        Topic::Targets => Answer::Targets((client.get(path)?, client.get("/v1/canaries")?)),
+        Topic::Targets => Answer::Targets((client.get(path)?, client.call(ops::canary_list())?)),
         Topic::History => Answer::History(Told::new(path, client.get(path)?)),
         Topic::Recordings => Answer::Recordings(client.get(path)?),
     })
 }
 
-/// The records of a customer, one kind after the other. `whose` is the end of the path.
-fn belongings(client: &Client, whose: &str) -> Result<Vec<Belongings>, Failure> {
-    let kinds: Vec<api::Kind> = client.get("/v1/kinds")?;
+/// The records of a customer, one kind after the other.
+fn belongings(client: &Client, customer: &str) -> Result<Vec<Belongings>, Failure> {
+    let kinds = client.call(ops::record_kinds())?;
     let mut found = Vec::new();
     // The first kind has the fields of customers.
     for kind in kinds.into_iter().skip(1) {
-        let path = format!("/v1/records/{}{whose}", segment(&kind.name));
-        let records = client.get(&path)?;
+        let request = ops::record_list(&kind.name)
+            .param("customer", customer)
+            .param("limit", limits::BELONGINGS_SHOWN);
+        let records = client.call(request)?;
         found.push(Belongings { kind, records });
     }
     Ok(found)
@@ -132,7 +136,7 @@ pub fn act(client: &Client, deed: Box<Deed>, to: &Sender<Msg>) {
     let (client, to) = (client.clone(), to.clone());
     tokio::task::spawn_blocking(move || {
         // A configuration change revalidates the whole site, which outlasts the console's timeout.
-        let is_slow = matches!(&deed.order, Order::Post(path, _) | Order::Delete(path) if path.starts_with("/v1/site/"));
+        let is_slow = matches!(&deed.order, Order::Request(_, path, _) if path.starts_with(ops::site_show::OPERATION.path));
         let client = if is_slow {
             client.beside(limits::APPLY_TIMEOUT).unwrap_or(client)
         } else {
@@ -144,12 +148,9 @@ pub fn act(client: &Client, deed: Box<Deed>, to: &Sender<Msg>) {
                     id: crate::cli::command_id(),
                     action: action.clone(),
                 };
-                client.post("/v1/commands", &command)
+                client.send(ops::command().json(), &command)
             }
-            Order::Post(path, body) => client.post(path, body),
-            Order::Patch(path, body) => client.send(Verb::Patch, path, Some(body)),
-            Order::Put(path, body) => client.send(Verb::Put, path, Some(body)),
-            Order::Delete(path) => client.send(Verb::Delete, path, None::<&()>),
+            Order::Request(method, path, body) => client.request(method, path, Some(body)),
         };
         let _ = to.blocking_send(Msg::Outcome(deed, outcome.map(drop)));
     });

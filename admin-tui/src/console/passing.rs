@@ -13,7 +13,7 @@ use crate::transfer::{Ending, Transfer};
 fn transfer_of(deed: &Deed) -> Option<Transfer> {
     match &deed.order {
         Order::Command(action) => Transfer::of(action),
-        Order::Post(..) | Order::Patch(..) | Order::Put(..) | Order::Delete(_) => None,
+        Order::Request(..) => None,
     }
 }
 

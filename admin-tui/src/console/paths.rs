@@ -1,29 +1,27 @@
 //! Paths of the interface for data about the thing that is open. Requests and views use the same ones, so that a view
 //! never shows the data of another thing.
 
+use strowger_api::ops;
+
 use super::target::{Kind, Target};
-use crate::client::segment;
 use crate::limits;
 
 /// The changes of a customer or case.
 pub fn versions(target: &Target) -> String {
-    let things = match target.kind {
-        Kind::Case => "cases",
-        _ => "customers",
-    };
-    format!("/v1/{things}/{}/history", segment(&target.id))
+    match target.kind {
+        Kind::Case => ops::case_history(&target.id).to_string(),
+        _ => ops::customer_history(&target.id).to_string(),
+    }
 }
 
 /// The cases of a customer, those that are closed as well.
 pub fn own_cases(customer: &str) -> String {
-    let (customer, limit) = (segment(customer), limits::BELONGINGS_SHOWN);
-    format!("/v1/cases?customer={customer}&state=all&limit={limit}")
-}
-
-/// The part of the path of records that says whose they are; the kind of record comes before it.
-pub fn belongings(customer: &str) -> String {
-    let (customer, limit) = (segment(customer), limits::BELONGINGS_SHOWN);
-    format!("?customer={customer}&limit={limit}")
+    let limit = limits::BELONGINGS_SHOWN;
+    ops::case_list()
+        .param("customer", customer)
+        .param("state", "all")
+        .param("limit", limit)
+        .to_string()
 }
 
 /// The tasks of a campaign, perhaps only those in one state.
@@ -33,8 +31,11 @@ pub fn tasks(target: &Target) -> String {
         Some((state, campaign)) if target.kind == Kind::Tasks => (state, campaign),
         _ => ("", target.id.as_str()),
     };
-    let campaign = segment(campaign);
-    format!("/v1/tasks?campaign={campaign}&state={state}&limit={limit}")
+    ops::task_list()
+        .param("campaign", campaign)
+        .param("state", state)
+        .param("limit", limit)
+        .to_string()
 }
 
 /// Today's figures of a queue or an agent, with the outcomes of the talks; `None` for other things.
@@ -44,37 +45,51 @@ pub fn outcomes(target: &Target) -> Option<String> {
         Kind::Agent => "agent",
         _ => return None,
     };
-    let name = segment(&target.id);
-    Some(format!(
-        "/v1/figures/intervals?of={of}&name={name}&by=whole&from=today"
-    ))
+    let name = &target.id;
+    Some(
+        ops::statistics_intervals()
+            .param("of", of)
+            .param("name", name)
+            .param("by", "whole")
+            .param("from", "today")
+            .to_string(),
+    )
 }
 
 /// The calls that figures count for an outcome.
 pub fn talks(target: &Target) -> String {
     let mut parts = target.id.split('\t');
-    let mut next = || segment(parts.next().unwrap_or_default());
+    let mut next = || parts.next().unwrap_or_default();
     let (of, name, from, outcome) = (next(), next(), next(), next());
-    let limit = limits::TALKS_SHOWN;
-    match (of.as_str(), from.as_str()) {
-        ("target" | "canary", "") => format!("/v1/cdrs?last={limit}&{of}={name}"),
-        ("canary", guard) => format!("/v1/cdrs?last={limit}&canary={name}&target={guard}"),
-        _ => format!(
-            "/v1/cdrs?last={limit}&counted=outcomes&{of}={name}&from={from}&outcome={outcome}"
-        ),
-    }
+    let calls = ops::cdr_list().param("last", limits::TALKS_SHOWN);
+    let request = match (of, from) {
+        ("target" | "canary", "") => calls.param(of, name),
+        ("canary", guard) => calls.param(of, name).param("target", guard),
+        _ => calls
+            .param("counted", "outcomes")
+            .param(of, name)
+            .param("from", from)
+            .param("outcome", outcome),
+    };
+    request.to_string()
 }
 
 /// The latest finished calls that match a search.
 pub fn history(search: &str) -> String {
-    let (search, limit) = (segment(search.trim()), limits::TALKS_SHOWN);
-    format!("/v1/cdrs/page?last={limit}&search={search}")
+    let (search, limit) = (search.trim(), limits::TALKS_SHOWN);
+    ops::cdr_page()
+        .param("last", limit)
+        .param("search", search)
+        .to_string()
 }
 
 /// The customers of a segment.
 pub fn members(name: &str) -> String {
-    let (name, limit) = (segment(name), limits::MEMBERS_SHOWN);
-    format!("/v1/customers?segment={name}&limit={limit}")
+    let limit = limits::MEMBERS_SHOWN;
+    ops::customer_list()
+        .param("segment", name)
+        .param("limit", limit)
+        .to_string()
 }
 
 #[cfg(test)]

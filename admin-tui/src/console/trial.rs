@@ -1,9 +1,8 @@
 //! The dry run of a campaign. The exchange looks at some thousand customers for each request; the parts are added up
 //! here, until all customers were looked at.
 
-use strowger_api::CampaignTrial;
+use strowger_api::{CampaignTrial, ops};
 
-use crate::client::segment;
 use crate::limits;
 
 /// A part of a dry run.
@@ -62,13 +61,12 @@ impl Trial {
     }
 
     fn path(&self, after: Option<&str>) -> String {
-        let campaign = segment(&self.campaign);
         let limit = limits::PEOPLE_NAMED.saturating_sub(self.sum.people.len());
-        let path = format!("/v1/campaigns/{campaign}/try?limit={limit}");
-        match after {
-            Some(after) => format!("{path}&after={}", segment(after)),
-            None => path,
-        }
+        let query = [
+            ("limit", Some(limit.to_string())),
+            ("after", after.map(str::to_owned)),
+        ];
+        ops::campaign_try(&self.campaign).params(&query).to_string()
     }
 }
 

@@ -1,13 +1,13 @@
 //! The data that the screen shows now, and the requests for it.
 
+use strowger_api::ops;
+
 use super::app::App;
 use super::due::{Ask, Freshness, Wish};
 use super::model::Topic;
-use super::paths;
 use super::target::Kind;
 use super::view::{Part, View};
-use super::views;
-use crate::client::segment;
+use super::{paths, views};
 use crate::limits;
 
 /// Digits of the shortest number that customers are looked for by.
@@ -101,60 +101,64 @@ impl App {
     fn path(&self, topic: Topic) -> Option<String> {
         let open = self.opened.last().map(|page| &page.target);
         let id = open.map_or("", |target| target.id.as_str());
-        let about = |things: &str| format!("/v1/{things}/{}", segment(id));
         Some(match topic {
             Topic::Board => match self.queue_shown() {
-                Some(queue) => format!("/v1/board?queue={}", segment(&queue)),
-                None => "/v1/board".to_owned(),
+                Some(queue) => ops::board().param("queue", &queue).to_string(),
+                None => ops::board().to_string(),
             },
-            Topic::Agents => "/v1/agents".to_owned(),
-            Topic::Calls => "/v1/calls".to_owned(),
-            Topic::Unreached => "/v1/unreached".to_owned(),
-            Topic::Callbacks => "/v1/callbacks".to_owned(),
-            Topic::Mailboxes => "/v1/mailboxes".to_owned(),
-            Topic::Messages => about("mailboxes"),
-            Topic::Phones => "/v1/registrations".to_owned(),
-            Topic::Nodes => "/v1/nodes".to_owned(),
-            Topic::Cluster => "/v1/cluster".to_owned(),
-            Topic::Trunks => "/v1/trunks".to_owned(),
-            Topic::Conversations => {
-                format!("/v1/interactions?limit={}", limits::CONVERSATIONS_SHOWN)
-            }
-            Topic::MessageProblems => {
-                format!("/v1/message-problems?limit={}", limits::CONVERSATIONS_SHOWN)
-            }
-            Topic::Transcript => format!("/v1/interactions/{}", segment(id.split('.').next()?)),
-            Topic::Actors => "/v1/actors".to_owned(),
-            Topic::Adherence => "/v1/shifts/adherence".to_owned(),
-            Topic::Hours => "/v1/hours".to_owned(),
+            Topic::Agents => ops::agent_list().to_string(),
+            Topic::Calls => ops::call_list().to_string(),
+            Topic::Unreached => ops::callback_unreached().to_string(),
+            Topic::Callbacks => ops::callback_list().to_string(),
+            Topic::Mailboxes => ops::mailbox_list().to_string(),
+            Topic::Messages => ops::mailbox_show(id).to_string(),
+            Topic::Phones => ops::registration_list().to_string(),
+            Topic::Nodes => ops::node_list().to_string(),
+            Topic::Cluster => ops::cluster_show().to_string(),
+            Topic::Trunks => ops::trunk_list().to_string(),
+            Topic::Conversations => ops::interaction_list()
+                .param("limit", limits::CONVERSATIONS_SHOWN)
+                .to_string(),
+            Topic::MessageProblems => ops::interaction_problems()
+                .param("limit", limits::CONVERSATIONS_SHOWN)
+                .to_string(),
+            Topic::Transcript => ops::interaction_show(id.split('.').next()?).to_string(),
+            Topic::Actors => ops::actor_list().to_string(),
+            Topic::Adherence => ops::shift_adherence().to_string(),
+            Topic::Hours => ops::hours_list().to_string(),
             Topic::Customers => return self.customers_path(),
-            Topic::Card => format!("/v1/customers/{}?limit=50", segment(self.customer_open()?)),
-            Topic::Belongings => paths::belongings(id),
+            Topic::Card => ops::customer_show(self.customer_open()?)
+                .param("limit", 50)
+                .to_string(),
+            // It takes a request per record kind, so the customer is the key.
+            Topic::Belongings => id.to_owned(),
             Topic::OwnCases => paths::own_cases(id),
             Topic::Versions => paths::versions(open?),
-            Topic::Talk => about("cdrs"),
-            Topic::Reviews => "/v1/reviews".to_owned(),
-            Topic::Review => about("reviews"),
+            Topic::Talk => ops::cdr_show(id).to_string(),
+            Topic::Reviews => ops::review_list().to_string(),
+            Topic::Review => ops::review_show(id).to_string(),
             Topic::Outcomes => return paths::outcomes(open?),
             Topic::Talks => paths::talks(open?),
             Topic::Cases => self.cases_path(),
-            Topic::Case => about("cases"),
-            Topic::CaseKinds => "/v1/cases/kinds".to_owned(),
-            Topic::Causes => "/v1/cases/count".to_owned(),
-            Topic::Campaigns => "/v1/campaigns".to_owned(),
+            Topic::Case => ops::case_show(id).to_string(),
+            Topic::CaseKinds => ops::case_kinds().to_string(),
+            Topic::Causes => ops::case_count().to_string(),
+            Topic::Campaigns => ops::campaign_list().to_string(),
             Topic::Tasks => paths::tasks(open?),
-            Topic::Task => about("tasks"),
+            Topic::Task => ops::task_show(id).to_string(),
             Topic::Trial => return self.model.trial.next().map(str::to_owned),
-            Topic::Steps => "/v1/steps".to_owned(),
+            Topic::Steps => ops::customer_steps().to_string(),
             Topic::Members => paths::members(id),
-            Topic::Reports => "/v1/reports".to_owned(),
-            Topic::Unwritten => "/v1/unwritten".to_owned(),
-            Topic::Targets => "/v1/targets".to_owned(),
+            Topic::Reports => ops::report_list().to_string(),
+            Topic::Unwritten => ops::write_back_list().to_string(),
+            Topic::Targets => ops::target_list().to_string(),
             Topic::History if self.view == View::Anyone && self.filter().trim().is_empty() => {
                 return None;
             }
             Topic::History => paths::history(self.filter()),
-            Topic::Recordings => format!("/v1/recordings?last={}", limits::RECORDINGS_SHOWN),
+            Topic::Recordings => ops::recording_list()
+                .param("last", limits::RECORDINGS_SHOWN)
+                .to_string(),
         })
     }
 
@@ -175,7 +179,7 @@ impl App {
         } else {
             limits::CASES_SHOWN
         };
-        format!("/v1/cases?limit={limit}")
+        ops::case_list().param("limit", limit).to_string()
     }
 
     /// The path of the customers with a name in which a word begins with what is typed, or with that number or id.
@@ -185,7 +189,11 @@ impl App {
         let is_number = wanted.starts_with(|first: char| first == '+' || first.is_ascii_digit());
         let is_number = is_number && wanted.chars().count() >= NUMBER_DIGITS;
         let by = if is_number { "number" } else { "name" };
-        let path = format!("/v1/customers?{by}={}&loose=true&limit=50", segment(wanted));
+        let path = ops::customer_list()
+            .param(by, wanted)
+            .param("loose", true)
+            .param("limit", 50)
+            .to_string();
         (!wanted.is_empty()).then_some(path)
     }
 

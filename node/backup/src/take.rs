@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use rustls_pki_types::CertificateDer;
 use serde::de::DeserializeOwned;
-use strowger_api::ErrorBody;
+use strowger_api::{ErrorBody, ops};
 use strowger_cluster::OpenError;
 use strowger_cluster::copy::RowsFile;
 use strowger_cluster::identity::Identity;
@@ -290,7 +290,7 @@ async fn request(
         ""
     };
     let request = agent
-        .get(format!("{scheme}://{address}/v1/backup{query}"))
+        .get(format!("{scheme}://{address}{}{query}", ops::backup()))
         .header("Authorization", format!("Bearer {token}"));
     // The timeouts of ureq would also limit the download, which may take hours.
     let (sender, response) = tokio::sync::oneshot::channel();

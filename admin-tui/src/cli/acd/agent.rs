@@ -2,8 +2,8 @@
 
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_api::Action;
 use strowger_api::named::{Known, Meant, choices};
+use strowger_api::{Action, ops};
 
 use crate::cli::Session;
 use crate::cli::listing::{self, AgentList};
@@ -94,7 +94,7 @@ pub fn run(session: &Session, verb: AgentVerb) -> Result<Exit, Failure> {
         AgentVerb::List(asked) => listing::agents(session, &asked),
         AgentVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "agent", verb),
         AgentVerb::Show { id } => by_name(session, &id, Fits::Beginning, |agent| {
-            session.show("/v1/agents", agent, &shape::AGENT)
+            session.show(ops::agent_show(agent), &shape::AGENT)
         }),
         AgentVerb::SignIn { id, extension } => act(id, &|agent| Action::AgentSignIn {
             agent,
@@ -127,7 +127,10 @@ pub(crate) fn by_name(
     match run(wanted) {
         // Somebody who does not see all agents is refused instead.
         Err(failure) if matches!(failure.exit(), Exit::NotFound | Exit::Refused) => {
-            let agents: Vec<Value> = session.client.get("/v1/agents").unwrap_or_default();
+            let agents = session
+                .client
+                .call(ops::agent_list().json_items())
+                .unwrap_or_default();
             match named(&agents, wanted, fits)? {
                 Some(id) => run(&id),
                 None => Err(with_fitting(failure, &agents, wanted)),

@@ -1,7 +1,7 @@
 //! `strowger callback …`: pending callbacks and abandoned callers.
 
 use clap::Subcommand;
-use strowger_api::Action;
+use strowger_api::{Action, ops};
 
 use crate::cli::Session;
 use crate::cli::listing::{self, AnyList};
@@ -33,12 +33,14 @@ pub enum CallbackVerb {
 pub fn callback(session: &Session, verb: CallbackVerb) -> Result<Exit, Failure> {
     match verb {
         CallbackVerb::List(asked) => {
-            listing::any(session, ("/v1/callbacks", &shape::CALLBACK), &asked)
+            listing::any(session, (ops::callback_list(), &shape::CALLBACK), &asked)
         }
         CallbackVerb::Cancel { id } => session.act(Action::CallbackCancel { callback: id }),
-        CallbackVerb::Unreached(asked) => {
-            listing::any(session, ("/v1/unreached", &shape::UNREACHED), &asked)
-        }
+        CallbackVerb::Unreached(asked) => listing::any(
+            session,
+            (ops::callback_unreached(), &shape::UNREACHED),
+            &asked,
+        ),
         CallbackVerb::Take { caller } => session.act(Action::CallbackTake { caller }),
     }
 }

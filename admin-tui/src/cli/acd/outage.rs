@@ -7,15 +7,12 @@ use std::path::{Path, PathBuf};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Subcommand;
-use strowger_api::{NewOutage, OUTAGE_FILE_BYTES_MAX, Outage, OutageFile};
+use strowger_api::{NewOutage, OUTAGE_FILE_BYTES_MAX, OutageFile, ops};
 
 use crate::cli::Session;
 use crate::cli::listing::{self, AnyList};
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
-
-const PATH: &str = "/v1/outages";
 
 /// Verbs of outage mode.
 #[derive(Debug, Subcommand)]
@@ -64,7 +61,9 @@ pub struct StartArgs {
 /// Runs a verb of outage mode.
 pub fn run(session: &Session, verb: OutageVerb) -> Result<Exit, Failure> {
     let outage = match verb {
-        OutageVerb::List(asked) => return listing::any(session, (PATH, &shape::OUTAGE), &asked),
+        OutageVerb::List(asked) => {
+            return listing::any(session, (ops::outage_list(), &shape::OUTAGE), &asked);
+        }
         OutageVerb::Start(args) => {
             let new = NewOutage {
                 text: args.text,
@@ -76,22 +75,18 @@ pub fn run(session: &Session, verb: OutageVerb) -> Result<Exit, Failure> {
                 callback: Some(!args.no_callback),
                 for_s: args.for_s,
             };
-            session.client.post(PATH, &new)?
+            session.client.send(ops::outage_start().json(), &new)?
         }
         OutageVerb::End { id } => {
             let id = id.map_or_else(|| only_outage(session), Ok)?;
-            session.client.send(
-                Verb::Delete,
-                &format!("{PATH}/{}", segment(&id)),
-                None::<&()>,
-            )?
+            session.client.call(ops::outage_end(&id).json())?
         }
     };
     session.one(&shape::OUTAGE, &outage)
 }
 
 fn only_outage(session: &Session) -> Result<String, Failure> {
-    match session.client.get::<Vec<Outage>>(PATH)?.as_slice() {
+    match session.client.call(ops::outage_list())?.as_slice() {
         [only] => Ok(only.id.clone()),
         [] => Err(Failure::Usage {
             what: "no outage is active".to_owned(),

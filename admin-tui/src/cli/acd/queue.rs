@@ -1,6 +1,7 @@
 //! `strowger queue …`: queues and their members.
 
 use serde_json::Value;
+use strowger_api::ops;
 
 use super::agent::{Fits, by_name};
 use crate::cli::Session;
@@ -62,7 +63,12 @@ pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
         QueueVerb::List { waiting, order } => {
             let is_meant =
                 |one: &Value| !waiting || one["waiting"].as_u64().is_some_and(|count| count > 0);
-            list(session, ("/v1/queues", &shape::QUEUE), &order, is_meant)
+            list(
+                session,
+                (ops::queue_list(), &shape::QUEUE),
+                &order,
+                is_meant,
+            )
         }
         QueueVerb::AddAgent {
             queue,
@@ -75,16 +81,13 @@ pub fn queue(session: &Session, verb: QueueVerb) -> Result<Exit, Failure> {
             edit::remove_agent(session, &queue, agent)
         }),
         QueueVerb::Log { from, to } => {
-            let to = to
-                .map(|to| format!("&to={}", crate::client::segment(&to)))
-                .unwrap_or_default();
-            let path = format!("/v1/queue-log?from={}{to}", crate::client::segment(&from));
+            let request = ops::queue_log().param("from", from).params(&[("to", to)]);
             session
                 .client
-                .download(&path, &mut std::io::stdout().lock())?;
+                .download(request.target(), &mut std::io::stdout().lock())?;
             Ok(Exit::Done)
         }
         QueueVerb::Edit(verb) => edit::run_in(session, "queue", verb),
-        QueueVerb::Show { name } => session.show("/v1/queues", &name, &shape::QUEUE),
+        QueueVerb::Show { name } => session.show(ops::queue_show(&name), &shape::QUEUE),
     }
 }

@@ -11,10 +11,11 @@ use clap::Subcommand;
 use jiff::tz::TimeZone;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use strowger_api::ops;
 
 use crate::cli::Session;
 use crate::cli::listing::{Order, shown};
-use crate::client::{Client, segment};
+use crate::client::Client;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, Shape, shape};
 use crate::sheet::{Layout, Separator, Sheet};
@@ -151,7 +152,7 @@ struct Page {
 /// Reads the selected records page by page.
 struct Pages<'c> {
     client: &'c Client,
-    conditions: String,
+    conditions: Vec<(&'static str, Option<String>)>,
     newest_first: bool,
     /// The cursor to go on from; `None` at the end.
     next: Option<String>,
@@ -163,8 +164,7 @@ impl<'c> Pages<'c> {
     fn new(client: &'c Client, selection: &Selection, newest_first: bool, from: &str) -> Self {
         let now = jiff::Timestamp::now();
         let time = |time: &Option<String>| time.as_deref().map(|time| moment(time, now));
-        let mut conditions = String::new();
-        for (key, value) in [
+        let conditions = vec![
             ("from", time(&selection.from)),
             ("to", time(&selection.to)),
             ("number", selection.number.clone()),
@@ -186,11 +186,7 @@ impl<'c> Pages<'c> {
                 "numbers",
                 selection.hide_numbers.then(|| "last4".to_owned()),
             ),
-        ] {
-            if let Some(value) = value {
-                conditions.push_str(&format!("&{key}={}", segment(&value)));
-            }
-        }
+        ];
         Self {
             client,
             conditions,
@@ -211,11 +207,11 @@ impl<'c> Pages<'c> {
             ("limit", "after")
         };
         let most = most.min(limits::RECORDS_PAGE);
-        let mut path = format!("/v1/cdrs/page?{count}={most}{}", self.conditions);
+        let mut request = ops::cdr_page().param(count, most).params(&self.conditions);
         if !at.is_empty() {
-            path.push_str(&format!("&{cursor}={}", segment(at)));
+            request = request.param(cursor, at);
         }
-        let page: Page = self.client.get(&path)?;
+        let page: Page = self.client.call(request.cast())?;
         self.next = page.next;
         self.zone = TimeZone::get(&page.timezone).unwrap_or(TimeZone::UTC);
         Ok(Some(page.records))
@@ -270,7 +266,7 @@ fn text_of(session: &Session, asked: &ListArgs) -> Result<(String, Option<String
 }
 
 fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
-    let record: Value = session.client.get(&format!("/v1/cdrs/{}", segment(id)))?;
+    let record = session.client.call(ops::cdr_show(id).json())?;
     if session.output != Output::Table {
         return session.one(&shape::CDR, &record);
     }

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
+use strowger_api::ops::{self, Request};
 use strowger_api::{LadderStep, SipTrace};
 
 use crate::cli::Session;
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
@@ -41,32 +41,23 @@ pub struct TraceArgs {
 
 /// Shows the ladder of a call, or writes its messages into a file.
 pub fn run(session: &Session, asked: &LadderArgs) -> Result<Exit, Failure> {
-    show(
-        session,
-        format!("/v1/calls/{}/ladder", segment(&asked.id)),
-        &asked.form,
-    )
+    show(session, ops::call_ladder(&asked.id).cast(), &asked.form)
 }
 
-/// The same for the REGISTER and OPTIONS messages of an entry of `list`.
-pub fn trace(
+/// Shows a SIP trace, or writes it as pcap.
+pub fn show(
     session: &Session,
-    list: &str,
-    name: &str,
+    mut request: Request<SipTrace>,
     asked: &TraceArgs,
 ) -> Result<Exit, Failure> {
-    show(session, format!("{list}/{}/trace", segment(name)), asked)
-}
-
-fn show(session: &Session, mut path: String, asked: &TraceArgs) -> Result<Exit, Failure> {
     if asked.hide_numbers {
-        path.push_str("?numbers=last4");
+        request = request.param("numbers", "last4");
     }
     if session.output == Output::Json && asked.pcap.is_none() {
-        let ladder: Value = session.client.get(&path)?;
+        let ladder = session.client.call(request.json())?;
         return session.print(&render::json(&ladder));
     }
-    let ladder: SipTrace = session.client.get(&path)?;
+    let ladder = session.client.call(request)?;
     for node in &ladder.silent_nodes {
         let node = text::clean(node);
         eprintln!("{node} is not responding; its SIP messages are missing");

@@ -7,12 +7,11 @@ pub mod why;
 
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_api::Action;
+use strowger_api::{Action, ops};
 
 use self::ladder::LadderArgs;
 use super::Session;
 use super::listing::{self, CallList};
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 
@@ -203,7 +202,7 @@ pub struct ListenArgs {
 pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
     match verb {
         CallVerb::List(asked) => listing::calls(session, &asked),
-        CallVerb::Show { id } => session.show("/v1/calls", &id, &shape::CALL),
+        CallVerb::Show { id } => session.show(ops::call_show(&id), &shape::CALL),
         CallVerb::Ladder(asked) => ladder::run(session, &asked),
         CallVerb::Dial {
             from,
@@ -309,14 +308,14 @@ fn park(
     place: Option<String>,
     by: Option<String>,
 ) -> Result<Exit, Failure> {
-    let path = format!("/v1/calls/{}", segment(&call));
+    let request = ops::call_show(&call);
     let outcome = session.send(Action::CallPark { call, place, by })?;
     if session.output != Output::Table {
         return session.outcome(&outcome);
     }
     // The party may have hung up meanwhile.
-    let parked = session.client.get::<Value>(&path).unwrap_or_default();
-    match parked["parked_at"].as_str() {
+    let parked = session.client.call(request).ok();
+    match parked.as_ref().and_then(|call| call.parked_at.as_deref()) {
         Some(place) => session.print(&format!("parked at {}\n", crate::text::clean(place))),
         None => session.outcome(&outcome),
     }

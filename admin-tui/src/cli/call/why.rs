@@ -1,27 +1,24 @@
 //! `strowger why CALL`: what became of a call in one sentence, and why it was offered to which agent.
 
 use serde_json::Value;
+use strowger_api::ops;
 
 use super::cdr;
 use crate::cli::Session;
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
 
 /// Shows each assignment of a call in full, because a list has no room for the agents.
 pub fn run(session: &Session, call: &str) -> Result<Exit, Failure> {
-    let path = format!("/v1/calls/{}/why", segment(call));
     if session.output != Output::Table {
-        return session.list(&path, &shape::EXPLANATION);
+        return session.list(ops::call_why(call), &shape::EXPLANATION);
     }
     // Nodes of earlier versions have no such sentence.
-    let first = format!("/v1/calls/{}/sentence", segment(call));
-    let first = found(session.client.get(&first))?;
-    let first = first.as_ref().and_then(|one| one["sentence"].as_str());
+    let first = found(session.client.call(ops::call_summary(call)))?;
     let mut parts: Vec<String> = Vec::new();
-    parts.extend(first.map(|words| format!("{}\n", text::clean(words))));
-    let mut items: Vec<Value> = session.client.get(&path)?;
+    parts.extend(first.map(|one| format!("{}\n", text::clean(&one.sentence))));
+    let mut items = session.client.call(ops::call_why(call).json_items())?;
     if items.is_empty() && !call.starts_with("int_") {
         let words = without_offer(session, call)?;
         parts.push(format!("{}\n", text::clean(&words)));
@@ -38,17 +35,16 @@ fn without_offer(session: &Session, call: &str) -> Result<String, Failure> {
     if call.starts_with("int_") {
         return Ok("no offer to an agent is recorded".to_owned());
     }
-    let id = segment(call);
-    if let Some(live) = found(session.client.get(&format!("/v1/calls/{id}")))? {
+    if let Some(live) = found(session.client.call(ops::call_show(call).json()))? {
         return Ok(of_live(&live));
     }
-    let record = found(session.client.get(&format!("/v1/cdrs/{id}")))?;
+    let record = found(session.client.call(ops::cdr_show(call).json()))?;
     let hidden = "the call was not offered to any agent within your token's scope";
     Ok(record.map_or_else(|| hidden.to_owned(), |record| of_ended(&record)))
 }
 
 /// The answer; `None` if there is no such thing, or the token does not see it.
-fn found(answer: Result<Value, Failure>) -> Result<Option<Value>, Failure> {
+fn found<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
     match answer {
         Ok(value) => Ok(Some(value)),
         Err(Failure::Answered {

@@ -1,10 +1,10 @@
 //! `strowger actor …`: where calls, agents, queues and trunks run.
 
 use clap::Subcommand;
+use strowger_api::ops;
 
 use crate::cli::Session;
 use crate::cli::listing::{self, AnyList};
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -26,11 +26,11 @@ pub enum ActorVerb {
 /// Runs a subcommand.
 pub fn run(session: &Session, verb: ActorVerb) -> Result<Exit, Failure> {
     match verb {
-        ActorVerb::List(options) => listing::any(session, ("/v1/actors", &shape::ACTOR), &options),
+        ActorVerb::List(options) => {
+            listing::any(session, (ops::actor_list(), &shape::ACTOR), &options)
+        }
         ActorVerb::Crash { kind, id } => {
-            let response: serde_json::Value = session
-                .client
-                .post(&format!("/v1/actors/{kind}/{}/crash", segment(&id)), &())?;
+            let response = session.client.call(ops::actor_crash(&kind, &id))?;
             let node = response["node"].as_str().unwrap_or_default();
             session.print(&format!("crashed the {kind} actor on {node}\n"))
         }

@@ -2,7 +2,7 @@
 
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_api::DateConfirmation;
+use strowger_api::{DateConfirmation, ops};
 
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
@@ -23,10 +23,10 @@ pub enum ClockVerb {
 /// Runs a verb of the cluster clock.
 pub fn run(session: &Session, verb: ClockVerb) -> Result<Exit, Failure> {
     let clock: Value = match verb {
-        ClockVerb::Show => session.client.get("/v1/clock")?,
+        ClockVerb::Show => session.client.call(ops::clock_show().json())?,
         ClockVerb::Confirm { date } => session
             .client
-            .post("/v1/clock/confirm", &DateConfirmation { date })?,
+            .send(ops::clock_confirm().json(), &DateConfirmation { date })?,
     };
     session.one(&shape::CLOCK, &clock)
 }

@@ -4,11 +4,10 @@ use std::time::{Duration, Instant};
 
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_api::{Action, Node};
+use strowger_api::{Action, ops};
 
 use crate::cli::Session;
 use crate::cli::listing::{self, AnyList};
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, shape};
@@ -62,11 +61,11 @@ pub enum NodeVerb {
 /// Runs a verb of nodes.
 pub fn run(session: &Session, verb: NodeVerb) -> Result<Exit, Failure> {
     match verb {
-        NodeVerb::List(asked) => listing::any(session, ("/v1/nodes", &shape::NODE), &asked),
-        NodeVerb::Show { id } => session.show("/v1/nodes", &node_id(&id), &shape::NODE),
+        NodeVerb::List(asked) => listing::any(session, (ops::node_list(), &shape::NODE), &asked),
+        NodeVerb::Show { id } => session.show(ops::node_show(&node_id(&id)), &shape::NODE),
         NodeVerb::Invite { ttl_s } => {
-            let body = serde_json::json!({ "ttl_s": ttl_s });
-            let invitation = session.client.post("/v1/nodes/invite", &body)?;
+            let body = ops::Invite { ttl_s, node: None };
+            let invitation = session.client.send(ops::node_invite().json(), &body)?;
             match session.output {
                 // Print only the token, for use in `strowgerd join --token "$(…)"`.
                 Output::Table => session.print(&table_token(&invitation)),
@@ -90,7 +89,7 @@ fn drain(session: &Session, id: &str, within: Duration) -> Result<Exit, Failure>
     })?;
     let mut shown = None;
     loop {
-        let node: Node = session.client.get(&format!("/v1/nodes/{}", segment(id)))?;
+        let node = session.client.call(ops::node_show(id))?;
         // Scripts that ask for JSON expect one object or nothing on standard error.
         let changed = shown.replace(node.calls) != Some(node.calls);
         if changed && session.output == Output::Table {
@@ -111,7 +110,7 @@ fn drain(session: &Session, id: &str, within: Duration) -> Result<Exit, Failure>
 
 /// Refuses to remove a node with live calls unless forced, because the calls would end.
 fn remove(session: &Session, id: &str, force: bool) -> Result<Exit, Failure> {
-    let node: Node = session.client.get(&format!("/v1/nodes/{}", segment(id)))?;
+    let node = session.client.call(ops::node_show(id))?;
     if !force && node.state == "up" && node.calls > 0 {
         return Err(Failure::Usage {
             what: format!("{id} is up and has {} active calls", node.calls),
@@ -142,6 +141,5 @@ fn node_id(id: &str) -> String {
 
 /// Shows the cluster.
 pub fn cluster(session: &Session) -> Result<Exit, Failure> {
-    let cluster = session.client.get("/v1/cluster")?;
-    session.one(&shape::CLUSTER, &cluster)
+    session.show(ops::cluster_show(), &shape::CLUSTER)
 }

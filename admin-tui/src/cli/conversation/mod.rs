@@ -4,13 +4,11 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 use strowger_api::{
-    ConversationCommand, ConversationMessage, NewConversation, NewConversationMessage,
+    ConversationCommand, ConversationMessage, NewConversation, NewConversationMessage, ops,
 };
 
-use super::crm::customer::with_query;
 use super::listing::{self, AnyList};
 use super::{Session, command_id, confirm, recording};
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
@@ -190,7 +188,9 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
             };
             return stored(
                 session,
-                session.client.post(&path(&id, "/messages"), &message)?,
+                session
+                    .client
+                    .send(ops::interaction_reply(&id).json(), &message)?,
             );
         }
         InteractionVerb::Download {
@@ -200,14 +200,17 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
         } => {
             return recording::write_sound(
                 session,
-                &(path(&id, "/attachments/") + &segment(&attachment)),
+                ops::interaction_attachment(&id, &attachment).target(),
                 &file,
             );
         }
         InteractionVerb::Problems(options) => {
             return listing::any(
                 session,
-                ("/v1/message-problems?limit=1000", &shape::MESSAGE_PROBLEM),
+                (
+                    ops::interaction_problems().param("limit", 1000),
+                    &shape::MESSAGE_PROBLEM,
+                ),
                 &options,
             );
         }
@@ -228,12 +231,10 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
     };
     changed(
         session,
-        &session.client.post(&path(&id, "/commands"), &command)?,
+        &session
+            .client
+            .send(ops::interaction_command(&id).json(), &command)?,
     )
-}
-
-fn path(id: &str, rest: &str) -> String {
-    format!("/v1/interactions/{}{rest}", segment(id))
 }
 
 fn changed(session: &Session, conversation: &Value) -> Result<Exit, Failure> {
@@ -270,9 +271,9 @@ fn list(session: &Session, filter: &Filter) -> Result<String, Failure> {
             ("before", last_id(&items).or_else(|| filter.before.clone())),
             ("limit", Some(PAGE.to_string())),
         ];
-        let page: Vec<Value> = session
+        let page = session
             .client
-            .get(&with_query("/v1/interactions", &query))?;
+            .call(ops::interaction_list().params(&query).json_items())?;
         let is_last = page.len() < PAGE;
         items.extend(page);
         if is_last {
@@ -290,14 +291,17 @@ fn list(session: &Session, filter: &Filter) -> Result<String, Failure> {
 }
 
 fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
-    let mut fields: serde_json::Map<String, Value> = session.client.get(&path(id, ""))?;
+    let mut fields: serde_json::Map<String, Value> =
+        session.client.call(ops::interaction_show(id).cast())?;
     let mut messages: Vec<ConversationMessage> = Vec::new();
     loop {
         let after = messages.last().map_or(0, |message| message.seq);
         // Forty messages of the maximum size still fit into a response.
-        let page: Vec<ConversationMessage> = session
-            .client
-            .get(&path(id, &format!("/messages?after={after}&limit=40")))?;
+        let page = session.client.call(
+            ops::interaction_transcript(id)
+                .param("after", after)
+                .param("limit", 40),
+        )?;
         if page.is_empty() {
             break;
         }
@@ -378,7 +382,12 @@ fn send(session: &Session, outbound: Outbound) -> Result<Exit, Failure> {
         customer: outbound.customer,
         case: outbound.case,
     };
-    stored(session, session.client.post("/v1/interactions", &request)?)
+    stored(
+        session,
+        session
+            .client
+            .send(ops::interaction_send().json(), &request)?,
+    )
 }
 
 fn delete(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
@@ -388,9 +397,7 @@ fn delete(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
     {
         return changed(
             session,
-            &session
-                .client
-                .send(Verb::Delete, &path(id, ""), None::<&()>)?,
+            &session.client.call(ops::interaction_delete(id).json())?,
         );
     }
     Err(Failure::Usage {

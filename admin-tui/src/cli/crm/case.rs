@@ -1,16 +1,14 @@
 //! `strowger case …`: complaints, repairs and other things for which customers wait.
 
 use serde_json::{Value, json};
-use strowger_api::{CaseCounts, CaseKind, CasePage, CaseWish};
+use strowger_api::{CaseKind, CaseWish, ops};
 
 use super::case_import::{self, CaseTable};
-use super::customer::with_query;
 use super::export::{self, ExportArgs};
 use super::record::history;
 use crate::cli::call::cdr::moment;
 use crate::cli::listing::{Order, shown, tell_of_cut};
 use crate::cli::{Session, command_id};
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Output, shape};
@@ -228,13 +226,12 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
         ..CaseWish::default()
     };
     let change = |id: &str, wish: &CaseWish| {
-        let path = path_to(id);
-        let case = session.client.send(Verb::Patch, &path, Some(wish))?;
+        let case = session.client.send(ops::case_edit(id).json(), wish)?;
         one(session, case)
     };
     match verb {
         CaseVerb::List { wanted, order } => list(session, &wanted, &order),
-        CaseVerb::Show { id } => one(session, session.client.get(&path_to(&id))?),
+        CaseVerb::Show { id } => one(session, session.client.call(ops::case_show(&id).json())?),
         CaseVerb::Open(asked) => open(session, *asked, wish()),
         CaseVerb::Assign { id, owner } => {
             let owner = Some(owner);
@@ -275,21 +272,16 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
             let wish = CaseWish { version, ..wish() };
             change(&id, &edited(wish, &changes)?)
         }
-        CaseVerb::History { id, at } => history(session, &path_to(&id), at),
+        CaseVerb::History { id, at } => history(session, ops::case_history(&id), at),
         CaseVerb::Count(asked) => count(session, asked),
         CaseVerb::Import(asked) => case_import::run(session, &asked),
         CaseVerb::Export { asked, wanted } => export(session, &asked, &wanted),
         CaseVerb::Kinds => kinds(session),
         CaseVerb::Delete { id } => {
-            let path = path_to(&id);
-            session.client.send(Verb::Delete, &path, None::<&()>)?;
+            session.client.call(ops::case_delete(&id))?;
             session.print("done\n")
         }
     }
-}
-
-fn path_to(id: &str) -> String {
-    format!("/v1/cases/{}", segment(id))
 }
 
 /// A change such as `product=WM-7`.
@@ -340,7 +332,10 @@ fn open(session: &Session, asked: OpenArgs, wish: CaseWish) -> Result<Exit, Fail
         let (key, text) = pair(field)?;
         wish.fields.insert(key.to_owned(), Some(text.to_owned()));
     }
-    one(session, session.client.post("/v1/cases", &wish)?)
+    one(
+        session,
+        session.client.send(ops::case_open().json(), &wish)?,
+    )
 }
 
 /// Prints a case. People read its notes in a table below.
@@ -386,7 +381,7 @@ fn each(
             ("limit", Some(part.to_string())),
             ("after", after),
         ];
-        let page: CasePage = session.client.get(&with_query("/v1/cases", &query))?;
+        let page = session.client.call(ops::case_list().params(&query))?;
         count += page.cases.len();
         for case in &page.cases {
             take(serde_json::to_value(case).unwrap_or(Value::Null))?;
@@ -421,7 +416,7 @@ fn list(session: &Session, asked: &ListArgs, order: &Order) -> Result<Exit, Fail
 
 /// Writes cases into a file, with the fields of all kinds.
 fn export(session: &Session, asked: &ExportArgs, wanted: &ListArgs) -> Result<Exit, Failure> {
-    let kinds: Vec<CaseKind> = session.client.get("/v1/cases/kinds")?;
+    let kinds = session.client.call(ops::case_kinds())?;
     let zone = session.zone();
     let mut sheet = Sheet::of(&asked.file, asked.separator, &zone, layout(&kinds))?;
     let mut count: u64 = 0;
@@ -486,8 +481,7 @@ fn count(session: &Session, asked: CountArgs) -> Result<Exit, Failure> {
         ("from", time(asked.from)),
         ("to", time(asked.to)),
     ];
-    let path = with_query("/v1/cases/count", &query);
-    let counts: CaseCounts = session.client.get(&path)?;
+    let counts = session.client.call(ops::case_count().params(&query))?;
     if session.output == Output::Json {
         let all = serde_json::to_value(counts).unwrap_or(Value::Null);
         return session.print(&render::json(&all));
@@ -518,7 +512,7 @@ fn count(session: &Session, asked: CountArgs) -> Result<Exit, Failure> {
 }
 
 fn kinds(session: &Session) -> Result<Exit, Failure> {
-    let kinds: Vec<CaseKind> = session.client.get("/v1/cases/kinds")?;
+    let kinds = session.client.call(ops::case_kinds())?;
     if session.output == Output::Json {
         let all = serde_json::to_value(kinds).unwrap_or(Value::Null);
         return session.print(&render::json(&all));

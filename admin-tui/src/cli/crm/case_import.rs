@@ -4,7 +4,7 @@
 //! case is opened twice.
 
 use serde_json::json;
-use strowger_api::{CaseKind, CaseWish, ImportCheck};
+use strowger_api::{CaseKind, CaseWish, ImportCheck, ops};
 use strowger_table::{Field, Form, Row, Schema, Table, crm};
 
 use crate::cli::reject_file::Rejects;
@@ -27,7 +27,7 @@ pub struct CaseTable {
 
 /// Opens a case for each row of a table.
 pub fn run(session: &Session, args: &CaseTable) -> Result<Exit, Failure> {
-    let kinds: Vec<CaseKind> = session.client.get("/v1/cases/kinds")?;
+    let kinds = session.client.call(ops::case_kinds())?;
     let file = &args.table;
     let table = file.open(&schema(&kinds), &file.options(session, &args.notation)?)?;
     table
@@ -145,7 +145,7 @@ fn wish(table: &Table, row: &Row, kinds: &[CaseKind]) -> CaseWish {
 fn send(session: &Session, wish: &CaseWish) -> Result<(), Failure> {
     let mut retry = crate::cli::table::Retry::default();
     loop {
-        match session.client.post("/v1/cases", wish) {
+        match session.client.send(ops::case_open().json(), wish) {
             Ok(_) => return Ok(()),
             Err(failure @ Failure::NoAnswer { .. }) => return Err(failure),
             Err(failure) if retry.after(&failure) => {}

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 use strowger_api::named::{Known, Meant, choices};
-use strowger_api::{CustomerPatch, CustomerProfile, DeskRecord};
+use strowger_api::{CustomerPatch, CustomerProfile, DeskRecord, ops};
 
 use super::export::{self, ExportArgs};
 use super::gdpr;
@@ -15,7 +15,6 @@ use super::record::{history, kind_named};
 use super::segments::{standing, steps};
 use crate::cli::listing::{Paged, paged};
 use crate::cli::{Session, command_id};
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text::clean;
@@ -164,8 +163,9 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
             limit,
         } => {
             let list = Paged {
-                path: "/v1/customers",
-                query: &[("number", number), ("name", name), ("segment", segment)],
+                request: ops::customer_list()
+                    .params(&[("number", number), ("name", name), ("segment", segment)])
+                    .json_items(),
                 cursor: "id",
                 after,
                 limit,
@@ -190,27 +190,20 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
             export::run(session, &kind_named(session, CUSTOMER)?, &asked)
         }
         CustomerVerb::History { id, at } => by_name(session, &id, |id| {
-            history(
-                session,
-                &format!("/v1/customers/{}", segment(id)),
-                at.clone(),
-            )
+            history(session, ops::customer_history(id), at.clone())
         }),
         CustomerVerb::Data { id, number, file } => gdpr::data(session, id, number, &file),
         CustomerVerb::Erase { id, number, yes } => gdpr::erase(session, id, number, yes),
         CustomerVerb::Erasures => gdpr::erasures(session),
-        CustomerVerb::Copies => session.list("/v1/copies", &shape::COPY),
+        CustomerVerb::Copies => session.list(ops::customer_copies(), &shape::COPY),
         CustomerVerb::Copy { name } => {
-            let path = format!("/v1/copies/{}/run", segment(&name));
-            session.client.post(&path, &serde_json::json!({}))?;
+            session.client.call(ops::customer_copy(&name))?;
             session.print("sync starts in a few seconds; see `strowger customer syncs`\n")
         }
         CustomerVerb::Refused { name, after } => {
             let import = format!("copy:{name}");
-            let path = format!("/v1/imports/{}/rejects", segment(&import));
             let list = Paged {
-                path: &path,
-                query: &[],
+                request: ops::import_rejects(&import).json_items(),
                 cursor: "line",
                 after: after.map(|row| row.to_string()),
                 limit: Some(usize::MAX),
@@ -220,22 +213,10 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// `path`, with a query of those parameters that are given.
-pub fn with_query(path: &str, parts: &[(&str, Option<String>)]) -> String {
-    let given = parts
-        .iter()
-        .filter_map(|(name, text)| Some(format!("{name}={}", segment(text.as_ref()?))));
-    let query: Vec<String> = given.collect();
-    if query.is_empty() {
-        return path.to_owned();
-    }
-    format!("{path}?{}", query.join("&"))
-}
-
 /// Asks a company's own system who has a number. The exit code says what came of it, for scripts.
 fn fetch(session: &Session, number: String, crm: Option<String>) -> Result<Exit, Failure> {
-    let path = with_query("/v1/card", &[("number", Some(number)), ("crm", crm)]);
-    let mut tested: Value = session.client.get(&path)?;
+    let request = ops::customer_fetch().params(&[("number", Some(number)), ("crm", crm)]);
+    let (test, mut tested) = session.client.call_with_json(request)?;
     let doubts = tested
         .as_object_mut()
         .filter(|_| session.output == Output::Table);
@@ -246,10 +227,10 @@ fn fetch(session: &Session, number: String, crm: Option<String>) -> Result<Exit,
             session.print(&format!("warning: {}\n", render::cell("", doubt)))?;
         }
     }
-    Ok(match tested.get("outcome").and_then(Value::as_str) {
-        Some("no_answer") => Exit::Unreachable,
-        Some("unknown") => Exit::NotFound,
-        Some("unusable") => Exit::Refused,
+    Ok(match test.outcome.as_str() {
+        "no_answer" => Exit::Unreachable,
+        "unknown" => Exit::NotFound,
+        "unusable" => Exit::Refused,
         _ => Exit::Done,
     })
 }
@@ -265,8 +246,11 @@ fn by_name(
         Err(failure) if failure.exit() == Exit::NotFound => failure,
         other => return other,
     };
-    let path = with_query("/v1/customers", &[("name", Some(wanted.to_owned()))]);
-    let found: Vec<Value> = session.client.get(&path).unwrap_or_default();
+    let request = ops::customer_list().params(&[("name", Some(wanted.to_owned()))]);
+    let found = session
+        .client
+        .call(request.json_items())
+        .unwrap_or_default();
     match named(&found, wanted)? {
         Some(id) => run(&id),
         None => Err(failure),
@@ -296,8 +280,9 @@ fn named(customers: &[Value], wanted: &str) -> Result<Option<String>, Failure> {
 }
 
 fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
-    let path = format!("/v1/customers/{}?limit=20", segment(id));
-    let mut card: Value = session.client.get(&path)?;
+    let mut card = session
+        .client
+        .call(ops::customer_show(id).param("limit", 20).json())?;
     if session.output != Output::Table {
         return session.one(&shape::CUSTOMER, &card);
     }
@@ -364,12 +349,13 @@ fn edit(
         };
         patch.set(key, text);
     }
-    let path = format!("/v1/customers/{}", segment(id));
     let customer = if new {
         let body = made(patch);
-        session.client.send(Verb::Put, &path, Some(&body))?
+        session
+            .client
+            .send(ops::customer_replace(id).json(), &body)?
     } else {
-        session.client.send(Verb::Patch, &path, Some(&patch))?
+        session.client.send(ops::customer_edit(id).json(), &patch)?
     };
     session.one(&shape::CUSTOMER, &customer)
 }

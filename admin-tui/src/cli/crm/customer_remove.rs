@@ -1,11 +1,9 @@
 //! `strowger customer remove`, which names the open cases that go with the customer.
 
-use strowger_api::CasePage;
+use strowger_api::ops;
 
-use super::customer::with_query;
 use crate::cli::Session;
 use crate::cli::confirm::{agreed, is_somebody_there, people};
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::text::clean;
 
@@ -29,8 +27,7 @@ pub fn run(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
             return Ok(Exit::Refused);
         }
     }
-    let path = format!("/v1/customers/{}", segment(id));
-    session.client.send(Verb::Delete, &path, None::<&()>)?;
+    session.client.call(ops::customer_remove(id))?;
     if let Some(cases) = warning {
         eprintln!("warning: these open cases were deleted with the customer:\n{cases}");
     }
@@ -39,10 +36,9 @@ pub fn run(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
 
 /// One line per open case; `None` without any.
 fn open_cases(session: &Session, id: &str) -> Result<Option<String>, Failure> {
-    let page: CasePage = session.client.get(&with_query(
-        "/v1/cases",
-        &[("customer", Some(id.to_owned()))],
-    ))?;
+    let page = session
+        .client
+        .call(ops::case_list().params(&[("customer", Some(id.to_owned()))]))?;
     let lines = page.cases.iter().map(|case| {
         format!(
             "  {} ({}) {}",

@@ -6,11 +6,10 @@ use std::path::PathBuf;
 
 use jiff::tz::TimeZone;
 use serde_json::{Map, Value, json};
-use strowger_api::{Kind, KindField};
+use strowger_api::{Kind, KindField, ops};
 
-use super::customer::{CUSTOMER, with_query};
+use super::customer::CUSTOMER;
 use crate::cli::Session;
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 use crate::sheet::{Column, Kind as Form, Layout, Separator, Sheet};
@@ -72,15 +71,15 @@ fn each(
     kind: &Kind,
     mut take: impl FnMut(&Value) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let path = match kind.name.as_str() {
-        CUSTOMER => "/v1/customers".to_owned(),
-        kind => format!("/v1/records/{}", segment(kind)),
+    let request = match kind.name.as_str() {
+        CUSTOMER => ops::customer_list().json_items(),
+        kind => ops::record_list(kind).json_items(),
     };
     let mut after: Option<String> = None;
     loop {
         let limit = Some(limits::RECORDS_PAGE.to_string());
         let query = [("after", after.clone()), ("limit", limit)];
-        let page: Vec<Value> = session.client.get(&with_query(&path, &query))?;
+        let page: Vec<Value> = session.client.call(request.clone().params(&query))?;
         page.iter().try_for_each(&mut take)?;
         let last = page.last().and_then(|item| item["id"].as_str());
         match last {

@@ -3,9 +3,8 @@
 use std::path::Path;
 
 use serde_json::Value;
-use strowger_api::{Erasure, ErasureWish};
+use strowger_api::{Erasure, ErasureWish, ops};
 
-use super::customer::with_query;
 use crate::cli::confirm::{agreed, is_somebody_there, people};
 use crate::cli::listing::tell_of_cut;
 use crate::cli::{Session, recording};
@@ -22,7 +21,7 @@ pub fn data(
     file: &Path,
 ) -> Result<Exit, Failure> {
     let query = [("customer", customer), ("number", number)];
-    recording::write_sound(session, &with_query("/v1/person/data", &query), file)
+    recording::write_sound(session, ops::customer_data().params(&query).target(), file)
 }
 
 /// Erases a person, and says what follows from that. Unless somebody is sure, it shows who that is and asks.
@@ -55,13 +54,13 @@ pub fn erase(
         number,
         sure,
     };
-    let begun: Value = session.client.post("/v1/erasures", &wish)?;
+    let begun = session.client.send(ops::customer_erase().json(), &wish)?;
     show(session, vec![begun])
 }
 
 /// Lists erasures.
 pub fn erasures(session: &Session) -> Result<Exit, Failure> {
-    let rows: Vec<Value> = session.client.get("/v1/erasures")?;
+    let rows = session.client.call(ops::customer_erasures().json_items())?;
     if rows.len() >= limits::RECORDS_USUAL {
         let next = "older, fully confirmed erasures are not listed";
         tell_of_cut(session.output, None, next);

@@ -9,15 +9,15 @@ use std::io::BufRead;
 use std::path::Path;
 
 use serde_json::{Value, json};
+use strowger_api::ops::{self, Request};
 use strowger_api::{CustomerImport, CustomerLine, CustomerReject, Kind};
 use strowger_table::crm::{self, CustomerColumns};
 use strowger_table::{Error, Form, Row, Schema, Source, Table, cell};
 
-use super::customer::{CUSTOMER, with_query};
+use super::customer::CUSTOMER;
 use crate::cli::Session;
 use crate::cli::reject_file::Rejects;
 use crate::cli::table::{self, NotationArgs, TableArgs};
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::shape;
@@ -115,11 +115,8 @@ impl Import<'_> {
         file.each_batch(self.table, |rows| {
             let (upload, mut rejects) = self.batch(rows);
             let check = json!({"target": kind.name, list: upload});
-            rejects.extend(table::send::<Vec<CustomerReject>>(
-                self.session,
-                "/v1/imports/check",
-                &check,
-            )?);
+            let request = ops::import_check().cast::<Vec<CustomerReject>, _>();
+            rejects.extend(table::send(self.session, &request, &check)?);
             self.rejects.add_listed(rows, &rejects);
             Ok(())
         })?;
@@ -129,15 +126,15 @@ impl Import<'_> {
 
     fn store(mut self, args: &ImportArgs, kind: &Kind, id: &str) -> Result<Exit, Failure> {
         let session = self.session;
-        let path = match kind.name.as_str() {
-            CUSTOMER => "/v1/customers/import".to_owned(),
-            kind => format!("/v1/records/{}/import", segment(kind)),
+        let request: Request<CustomerImport, Value> = match kind.name.as_str() {
+            CUSTOMER => ops::customer_import().cast(),
+            kind => ops::record_import(kind).cast(),
         };
         let mut progress = match known(session, id)? {
             Some(known) if args.resume => known,
             _ => table::send(
                 session,
-                &path,
+                &request,
                 &json!({"import": id, "offset": 0, "rows": [], "restart": true}),
             )?,
         };
@@ -165,7 +162,7 @@ impl Import<'_> {
             let (mut upload, mut rejects) = self.batch(new);
             (upload["offset"], upload["last"]) = (json!(progress.rows), json!(is_last));
             let before = progress.rejected;
-            progress = table::send(session, &path, &upload)?;
+            progress = table::send(session, &request, &upload)?;
             rejects.append(&mut progress.rejects);
             if before + (rejects.len() as u64) < progress.rejected {
                 // Some were rejected only when they were applied.
@@ -302,7 +299,7 @@ fn derived_id(content: &str) -> String {
 
 /// The exchange's progress with this import; `None` when it does not know the import.
 fn known(session: &Session, id: &str) -> Result<Option<CustomerImport>, Failure> {
-    match session.client.get(&format!("/v1/imports/{}", segment(id))) {
+    match session.client.call(ops::import_batch_show(id)) {
         Ok(known) => Ok(Some(known)),
         Err(failure) if failure.exit() == Exit::NotFound => Ok(None),
         Err(failure) => Err(failure),
@@ -311,14 +308,15 @@ fn known(session: &Session, id: &str) -> Result<Option<CustomerImport>, Failure>
 
 /// The refused lines of an import, as far as the exchange keeps them.
 fn refused(session: &Session, id: &str) -> Result<Vec<CustomerReject>, Failure> {
-    let path = format!("/v1/imports/{}/rejects", segment(id));
     let mut all: Vec<CustomerReject> = Vec::new();
     loop {
         let query = [
             ("after", all.last().map(|last| last.line.to_string())),
             ("limit", Some("1000".to_owned())),
         ];
-        let page: Vec<CustomerReject> = session.client.get(&with_query(&path, &query))?;
+        let page = session
+            .client
+            .call(ops::import_rejects(id).params(&query))?;
         if page.is_empty() {
             return Ok(all);
         }

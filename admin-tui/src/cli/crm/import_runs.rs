@@ -2,19 +2,17 @@
 
 use std::time::{Duration, Instant};
 
-use serde_json::{Value, json};
-use strowger_api::ImportRun;
+use serde_json::json;
+use strowger_api::{ImportRun, ops};
 
 use crate::cli::Session;
 use crate::cli::confirm::{agreed, is_somebody_there};
 use crate::cli::listing::{Paged, paged};
 use crate::cli::table::{self, Retry};
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text::clean;
 
-const PATH: &str = "/v1/import-runs";
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -46,10 +44,9 @@ pub enum ImportVerb {
 
 /// Runs a verb of past imports.
 pub fn run(session: &Session, verb: ImportVerb) -> Result<Exit, Failure> {
-    let list = |path: &str, cursor, shape| {
+    let list = |request, cursor, shape| {
         let all = Paged {
-            path,
-            query: &[],
+            request,
             cursor,
             after: None,
             limit: Some(usize::MAX),
@@ -57,21 +54,19 @@ pub fn run(session: &Session, verb: ImportVerb) -> Result<Exit, Failure> {
         paged(session, all, shape)
     };
     match verb {
-        ImportVerb::List => list(PATH, "id", &shape::IMPORT_RUN),
-        ImportVerb::Show { id } => {
-            session.one(&shape::IMPORT_RUN, &session.client.get(&path(&id, ""))?)
-        }
+        ImportVerb::List => list(ops::import_list().json_items(), "id", &shape::IMPORT_RUN),
+        ImportVerb::Show { id } => session.show(ops::import_show(&id), &shape::IMPORT_RUN),
         ImportVerb::Undo { id, yes } => undo(session, &id, yes),
-        ImportVerb::Spared { id } => list(&path(&id, "/spared"), "cursor", &shape::SPARED_ROW),
+        ImportVerb::Spared { id } => list(
+            ops::import_spared(&id).json_items(),
+            "cursor",
+            &shape::SPARED_ROW,
+        ),
     }
 }
 
-fn path(id: &str, rest: &str) -> String {
-    format!("{PATH}/{}{rest}", segment(id))
-}
-
 fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
-    let run: ImportRun = session.client.get(&path(id, ""))?;
+    let run = session.client.call(ops::import_show(id))?;
     let question = format!(
         "{} by {} created {} rows, overwrote {} and added {} DNC entries. Undo it?",
         run.import, run.by, run.created, run.updated, run.dnc_added
@@ -80,8 +75,13 @@ fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
         session.print("nothing was undone\n")?;
         return Ok(Exit::Refused);
     }
-    let run = await_end(session, table::send(session, &path(&run.id, "/undo"), &())?)?;
-    let spared: Vec<Value> = session.client.get(&path(&run.id, "/spared"))?;
+    let run = await_end(
+        session,
+        table::send(session, &ops::import_undo(&run.id), &())?,
+    )?;
+    let spared = session
+        .client
+        .call(ops::import_spared(&run.id).json_items())?;
     if session.output == Output::Table {
         session.print(&format!(
             "{} rows removed, {} restored, {} DNC entries removed, {} spared\n",
@@ -114,7 +114,7 @@ fn await_end(session: &Session, mut run: ImportRun) -> Result<ImportRun, Failure
     let (mut retry, mut reported) = (Retry::default(), (Instant::now(), run.remaining));
     while run.state != "undone" {
         std::thread::sleep(POLL_INTERVAL);
-        match session.client.get(&path(&run.id, "")) {
+        match session.client.call(ops::import_show(&run.id)) {
             Ok(current) => (run, retry) = (current, Retry::default()),
             Err(failure) if retry.after(&failure) => continue,
             Err(failure) => return Err(failure),

@@ -1,11 +1,10 @@
 //! `strowger customer merge`: makes one customer of two who are the same person.
 
 use serde_json::{Value, json};
-use strowger_api::{CustomerMerge, LeftOutText, MergeWish};
+use strowger_api::{CustomerMerge, LeftOutText, MergeWish, ops};
 
 use crate::cli::confirm::{agreed, is_somebody_there, people};
 use crate::cli::{Session, command_id};
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
@@ -51,17 +50,12 @@ pub fn run(session: &Session, asked: &MergeArgs) -> Result<Exit, Failure> {
 }
 
 fn merge(session: &Session, asked: &MergeArgs, dry_run: bool) -> Result<CustomerMerge, Failure> {
-    let path = format!("/v1/customers/{}/merge", segment(&asked.from));
     let wish = MergeWish {
         command: (!dry_run).then(command_id),
         into: asked.into.clone(),
         dry_run,
     };
-    let answer = session.client.send(Verb::Post, &path, Some(&wish))?;
-    serde_json::from_value(answer).map_err(|error| Failure::Garbled {
-        url: path,
-        why: error.to_string(),
-    })
+    session.client.send(ops::customer_merge(&asked.from), &wish)
 }
 
 /// The fate of both, as people read it.

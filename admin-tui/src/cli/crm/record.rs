@@ -2,15 +2,15 @@
 
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
+use strowger_api::ops::{self, Request};
 use strowger_api::{Kind, PastChange, PastVersion, Record, RecordPatch, RecordWish, record_doubt};
 
-use super::customer::{CUSTOMER, with_query};
+use super::customer::CUSTOMER;
 use super::export::{self, ExportArgs};
 use super::import::{self, ImportArgs};
 use crate::cli::call::cdr::moment;
 use crate::cli::listing::{Paged, paged};
 use crate::cli::{Session, command_id};
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 use crate::text::clean;
@@ -103,30 +103,29 @@ pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
             limit,
         } => {
             let list = Paged {
-                path: &format!("/v1/records/{}", segment(&kind)),
-                query: &[("customer", customer)],
+                request: ops::record_list(&kind)
+                    .params(&[("customer", customer)])
+                    .json_items(),
                 cursor: "id",
                 after,
                 limit,
             };
             paged(session, list, &shape::RECORD)
         }
-        RecordVerb::Show { kind, id } => {
-            let record: Value = session.client.get(&path_to(&kind, &id))?;
-            session.one(&shape::RECORD, &record)
-        }
+        RecordVerb::Show { kind, id } => session.show(ops::record_show(&kind, &id), &shape::RECORD),
         RecordVerb::Set {
             kind,
             id,
             version,
             changes,
-        } => set(session, &path_to(&kind, &id), version, &changes),
+        } => set(session, (&kind, &id), version, &changes),
         RecordVerb::Delete { kind, id } => {
-            let path = path_to(&kind, &id);
-            session.client.send(Verb::Delete, &path, None::<&()>)?;
+            session.client.call(ops::record_delete(&kind, &id))?;
             session.print("done\n")
         }
-        RecordVerb::History { kind, id, at } => history(session, &path_to(&kind, &id), at),
+        RecordVerb::History { kind, id, at } => {
+            history(session, ops::record_history(&kind, &id), at)
+        }
         RecordVerb::Import { kind, asked } => {
             import::run(session, &kind_of_file(session, &kind)?, &asked)
         }
@@ -144,19 +143,16 @@ fn kind_of_file(session: &Session, name: &str) -> Result<Kind, Failure> {
     }
 }
 
-fn path_to(kind: &str, id: &str) -> String {
-    format!("/v1/records/{}/{}", segment(kind), segment(id))
-}
-
 /// A kind of record, or [`CUSTOMER`], with its fields.
 pub fn kind_named(session: &Session, name: &str) -> Result<Kind, Failure> {
-    let kinds: Vec<Kind> = session.client.get("/v1/kinds")?;
+    let kinds = session.client.call(ops::record_kinds())?;
     if let Some(kind) = kinds.into_iter().find(|kind| kind.name == name) {
         return Ok(kind);
     }
     // The exchange says which kinds there are.
-    let path = format!("/v1/records/{}?limit=1", segment(name));
-    session.client.get::<Value>(&path)?;
+    session
+        .client
+        .call(ops::record_list(name).param("limit", 1).json_items())?;
     Ok(Kind {
         name: name.to_owned(),
         ..Kind::default()
@@ -164,7 +160,7 @@ pub fn kind_named(session: &Session, name: &str) -> Result<Kind, Failure> {
 }
 
 fn kinds(session: &Session) -> Result<Exit, Failure> {
-    let kinds: Vec<Kind> = session.client.get("/v1/kinds")?;
+    let kinds = session.client.call(ops::record_kinds())?;
     if session.output == Output::Json {
         let all = serde_json::to_value(kinds).unwrap_or(Value::Null);
         return session.print(&crate::render::json(&all));
@@ -185,7 +181,7 @@ fn kinds(session: &Session) -> Result<Exit, Failure> {
 /// Changes a record, or makes it if it is not there.
 fn set(
     session: &Session,
-    path: &str,
+    (kind, id): (&str, &str),
     version: Option<u64>,
     changes: &[String],
 ) -> Result<Exit, Failure> {
@@ -210,14 +206,19 @@ fn set(
     }
     let changed = match version {
         Some(0) => None,
-        _ => match session.client.send(Verb::Patch, path, Some(&patch)) {
+        _ => match session
+            .client
+            .send(ops::record_set(kind, id).json(), &patch)
+        {
             Err(failure) if failure.exit() == Exit::NotFound && version.is_none() => None,
             changed => Some(changed?),
         },
     };
     let record = match changed {
         Some(record) => record,
-        None => session.client.send(Verb::Put, path, Some(&made(patch)))?,
+        None => session
+            .client
+            .send(ops::record_replace(kind, id).json(), &made(patch))?,
     };
     if let Ok(written) = serde_json::from_value::<Record>(record.clone()) {
         tell_doubt(session, &written);
@@ -258,11 +259,14 @@ fn made(patch: RecordPatch) -> RecordWish {
 }
 
 /// Shows the history of the customer or record at `path`, or the version that held at a time.
-pub fn history(session: &Session, path: &str, at: Option<String>) -> Result<Exit, Failure> {
+pub fn history(
+    session: &Session,
+    request: Request<Vec<PastVersion>>,
+    at: Option<String>,
+) -> Result<Exit, Failure> {
     let at = at.map(|at| moment(&at, jiff::Timestamp::now()));
     let is_one = at.is_some();
-    let path = with_query(&format!("{path}/history"), &[("at", at)]);
-    let versions: Vec<PastVersion> = session.client.get(&path)?;
+    let versions = session.client.call(request.params(&[("at", at)]))?;
     if session.output == Output::Json {
         let all = serde_json::to_value(versions).unwrap_or(Value::Null);
         return session.print(&crate::render::json(&all));

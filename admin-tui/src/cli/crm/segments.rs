@@ -4,10 +4,9 @@
 use std::io::{self, IsTerminal};
 
 use clap::Subcommand;
-use serde_json::{Value, json};
-use strowger_api::{CustomerSegments, CustomerStanding, CustomerSteps, SegmentTry, Sorting};
+use serde_json::json;
+use strowger_api::{CustomerStanding, SegmentTry, Sorting, ops};
 
-use super::customer::with_query;
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
@@ -45,7 +44,7 @@ pub fn run(session: &Session, verb: SegmentVerb) -> Result<Exit, Failure> {
     match verb {
         SegmentVerb::List => list(session),
         SegmentVerb::Show { name } => {
-            let all: Value = session.client.get("/v1/segments")?;
+            let all = session.client.call(ops::segment_list().json())?;
             let segments = all["segments"].as_array();
             let mut segments = segments.into_iter().flatten();
             match segments.find(|one| one["name"] == name) {
@@ -57,7 +56,7 @@ pub fn run(session: &Session, verb: SegmentVerb) -> Result<Exit, Failure> {
             }
         }
         SegmentVerb::Values => {
-            let all: Value = session.client.get("/v1/segments")?;
+            let all = session.client.call(ops::segment_list().json())?;
             let values = all["values"].as_array();
             let values = values.map_or(&[][..], Vec::as_slice);
             session.print(&render::list(
@@ -71,17 +70,14 @@ pub fn run(session: &Session, verb: SegmentVerb) -> Result<Exit, Failure> {
 }
 
 fn list(session: &Session) -> Result<Exit, Failure> {
-    let all: Value = session.client.get("/v1/segments")?;
+    let (known, all) = session.client.call_with_json(ops::segment_list())?;
     let segments = all["segments"].as_array();
     let segments = segments.map_or(&[][..], Vec::as_slice);
     let mut text = render::list(session.output, &shape::CUSTOMER_SEGMENT, segments);
-    let sorting = all.get("sorting").cloned().unwrap_or_default();
-    let sorting = serde_json::from_value::<Option<Sorting>>(sorting);
     if session.output == Output::Table
-        && let Ok(Some(sorting)) = sorting
+        && let Some(sorting) = known.sorting
     {
-        let customers = all["customers"].as_u64().unwrap_or_default();
-        text.push_str(&format!("\n{}\n", progress(&sorting, customers)));
+        text.push_str(&format!("\n{}\n", progress(&sorting, known.customers)));
     }
     session.print(&text)
 }
@@ -117,7 +113,7 @@ fn try_out(
     client: Option<String>,
     show: usize,
 ) -> Result<Exit, Failure> {
-    let known: CustomerSegments = session.client.get("/v1/segments")?;
+    let known = session.client.call(ops::segment_list())?;
     let is_name = known.segments.iter().any(|one| one.name == what);
     let key = if is_name { "name" } else { "when" };
     let mut sum = SegmentTry::default();
@@ -129,9 +125,7 @@ fn try_out(
             ("after", sum.cursor.take()),
             ("show", Some(left.to_string())),
         ];
-        let part: SegmentTry = session
-            .client
-            .get(&with_query("/v1/segments/try", &query))?;
+        let part = session.client.call(ops::segment_try().params(&query))?;
         sum.looked += part.looked;
         sum.found += part.found;
         sum.customers.extend(part.customers);
@@ -174,8 +168,8 @@ fn tried(sum: &SegmentTry) -> String {
 
 /// Shows the steps from a name to a sale.
 pub fn steps(session: &Session, client: Option<String>) -> Result<Exit, Failure> {
-    let path = with_query("/v1/steps", &[("client", client)]);
-    let steps: CustomerSteps = session.client.get(&path)?;
+    let request = ops::customer_steps().params(&[("client", client)]);
+    let steps = session.client.call(request)?;
     if session.output != Output::Table {
         return session.one(&shape::CUSTOMER_STEPS, &json!(steps));
     }

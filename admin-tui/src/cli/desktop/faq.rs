@@ -3,10 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use strowger_api::Faq;
+use strowger_api::{Faq, ops};
 
 use crate::cli::Session;
-use crate::cli::crm::customer::with_query;
 use crate::cli::crm::export::{ExportArgs, told};
 use crate::error::{Exit, Failure};
 use crate::limits;
@@ -45,7 +44,7 @@ pub fn run(session: &Session, verb: FaqVerb, client: Option<String>) -> Result<E
                 true => all(session, client.as_ref())?,
                 false => {
                     let query = [("q", Some(words.join(" "))), ("client", client)];
-                    session.client.get(&with_query("/v1/faq", &query))?
+                    session.client.call(ops::faq_list().params(&query))?
                 }
             };
             let rows: Vec<Value> = found.iter().map(|one| json!(one)).collect();
@@ -64,7 +63,7 @@ fn all(session: &Session, client: Option<&String>) -> Result<Vec<Faq>, Failure> 
             ("skip", Some(all.len().to_string())),
             ("limit", Some(limits::RECORDS_PAGE.to_string())),
         ];
-        let page: Vec<Faq> = session.client.get(&with_query("/v1/faq", &query))?;
+        let page = session.client.call(ops::faq_list().params(&query))?;
         // An older node leaves none out, and would answer the same for ever.
         let is_again = !all.is_empty() && page.first() == all.first();
         if page.is_empty() || is_again {

@@ -6,17 +6,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Subcommand;
-use serde_json::Value;
-use strowger_api::{FAX_FILE_BYTES_MAX, Fax};
+use strowger_api::{FAX_FILE_BYTES_MAX, Fax, ops};
 
-use super::crm::customer::with_query;
 use super::listing::{self, Paged};
 use super::{Session, recording};
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
-const PATH: &str = "/v1/faxes";
 /// A node converts the document before it responds, within 30 s.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -69,20 +65,16 @@ pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
             line,
             wait,
         } => {
-            let path = with_query(PATH, &[("to", Some(number)), ("line", line)]);
-            let mut fax: Value = session
-                .client
-                .beside(UPLOAD_TIMEOUT)?
-                .upload(&path, &read(&file)?)?;
-            while wait && (fax["state"] == "queued" || fax["state"] == "sending") {
+            let request = ops::fax_send().params(&[("to", Some(number)), ("line", line)]);
+            let uploader = session.client.beside(UPLOAD_TIMEOUT)?;
+            let mut json = uploader.upload(request.json(), &read(&file)?)?;
+            let mut fax: Fax = uploader.decode(&json)?;
+            while wait && (fax.state == "queued" || fax.state == "sending") {
                 std::thread::sleep(POLL_INTERVAL);
-                fax = session.client.get(&format!(
-                    "{PATH}/{}",
-                    fax["id"].as_str().unwrap_or_default()
-                ))?;
+                (fax, json) = session.client.call_with_json(ops::fax_show(&fax.id))?;
             }
-            let printed = session.one(&shape::FAX, &fax)?;
-            Ok(if fax["state"] == "failed" || fax["state"] == "unknown" {
+            let printed = session.one(&shape::FAX, &json)?;
+            Ok(if fax.state == "failed" || fax.state == "unknown" {
                 Exit::Refused
             } else {
                 printed
@@ -91,17 +83,16 @@ pub fn run(session: &Session, verb: FaxVerb) -> Result<Exit, Failure> {
         FaxVerb::List { after, limit } => listing::paged(
             session,
             Paged {
-                path: PATH,
-                query: &[],
+                request: ops::fax_list().json_items(),
                 cursor: "id",
                 after,
                 limit,
             },
             &shape::FAX,
         ),
-        FaxVerb::Show { id } => session.show(PATH, &id, &shape::FAX),
+        FaxVerb::Show { id } => session.show(ops::fax_show(&id), &shape::FAX),
         FaxVerb::Save { id, file } => {
-            let fax: Fax = session.client.get(&format!("{PATH}/{}", segment(&id)))?;
+            let fax = session.client.call(ops::fax_show(&id))?;
             recording::write_sound(session, &fax.pdf, &file)
         }
     }

@@ -1,12 +1,10 @@
 //! `strowger flow …` and `strowger look-up test`: IVR and data dip tests.
 
 use clap::Subcommand;
-use serde_json::Value;
+use strowger_api::ops;
 
 use crate::cli::Session;
-use crate::cli::pbx::route::at_time;
 use crate::cli::site::edit::ObjectVerb;
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -66,32 +64,28 @@ pub fn flow(session: &Session, verb: FlowVerb) -> Result<Exit, Failure> {
         } => (name, keys, at, from, silent, bot, bot_data),
         FlowVerb::Edit(verb) => return crate::cli::site::edit::run_in(session, "menu", verb),
     };
-    let mut path = format!("/v1/flow?name={}&keys={}", segment(&name), segment(&keys));
-    if let Some(from) = from {
-        path.push_str(&format!("&from={}", segment(&from)));
-    }
-    if let Some(bot) = bot {
-        path.push_str(&format!("&bot={}", segment(&bot)));
-    }
-    if !bot_data.is_empty() {
-        path.push_str(&format!("&bot_data={}", segment(&bot_data.join(","))));
-    }
-    if silent {
-        path.push_str("&silent=true");
-    }
-    let walked = session.client.get(&at_time(path, at))?;
-    session.one(&shape::FLOW_TEST, &walked)
+    let bot_data = (!bot_data.is_empty()).then(|| bot_data.join(","));
+    let query = [
+        ("name", Some(name)),
+        ("keys", Some(keys)),
+        ("from", from),
+        ("bot", bot),
+        ("bot_data", bot_data),
+        ("silent", silent.then(|| "true".to_owned())),
+        ("at", at),
+    ];
+    session.show(ops::flow_test().params(&query), &shape::FLOW_TEST)
 }
 
 /// Looks a key up. The exit code says what came of it, for scripts.
 pub fn look_up(session: &Session, verb: &LookUpVerb) -> Result<Exit, Failure> {
     let LookUpVerb::Test { name, key } = verb;
-    let path = format!("/v1/look-up?name={}&key={}", segment(name), segment(key));
-    let tested: Value = session.client.get(&path)?;
+    let request = ops::lookup_test().param("name", name).param("key", key);
+    let (test, tested) = session.client.call_with_json(request)?;
     session.one(&shape::LOOK_UP_TEST, &tested)?;
-    Ok(match tested.get("outcome").and_then(Value::as_str) {
-        Some("no_answer") => Exit::Unreachable,
-        Some("unknown") => Exit::NotFound,
+    Ok(match test.outcome.as_str() {
+        "no_answer" => Exit::Unreachable,
+        "unknown" => Exit::NotFound,
         _ => Exit::Done,
     })
 }

@@ -2,10 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use strowger_api::SayWish;
+use strowger_api::{SayWish, ops};
 
 use crate::cli::Session;
-use crate::cli::crm::customer::with_query;
 use crate::error::{Exit, Failure};
 
 /// The file unless another one is named.
@@ -41,12 +40,12 @@ pub fn run(session: &Session, wanted: SayArgs) -> Result<Exit, Failure> {
     };
     if let Some(file) = file {
         let query = [("text", Some(text.clone())), ("voice", voice.clone())];
-        save(session, &with_query("/v1/say", &query), &file)?;
+        save(session, ops::tts_export().params(&query).target(), &file)?;
     }
     if let Some(at) = at {
         session
             .client
-            .post("/v1/say", &SayWish { text, voice, at })?;
+            .send(ops::tts_play(), &SayWish { text, voice, at })?;
         session.print("done\n")?;
     }
     Ok(Exit::Done)

@@ -1,10 +1,10 @@
 //! `strowger alarm …`: listing and acknowledging alarms.
 
 use clap::Subcommand;
+use strowger_api::ops;
 
 use crate::cli::Session;
 use crate::cli::listing::{self, AnyList};
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -24,10 +24,9 @@ pub enum AlarmVerb {
 /// Runs a verb of alarms.
 pub fn run(session: &Session, verb: &AlarmVerb) -> Result<Exit, Failure> {
     match verb {
-        AlarmVerb::List(asked) => listing::any(session, ("/v1/alarms", &shape::ALARM), asked),
+        AlarmVerb::List(asked) => listing::any(session, (ops::alarm_list(), &shape::ALARM), asked),
         AlarmVerb::Acknowledge { code } => {
-            let path = format!("/v1/alarms/{}/acknowledge", segment(code));
-            session.client.post(&path, &())?;
+            session.client.call(ops::alarm_acknowledge(code))?;
             session.print("done\n")
         }
     }

@@ -1,10 +1,10 @@
 //! `strowger dead-letter …`: messages that a webhook or CRM has rejected.
 
 use clap::Subcommand;
+use strowger_api::ops;
 
 use crate::cli::Session;
 use crate::cli::listing::{self, AnyList};
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -27,19 +27,20 @@ pub enum DeadLetterVerb {
 
 /// Runs a verb of dead letters.
 pub fn run(session: &Session, verb: DeadLetterVerb) -> Result<Exit, Failure> {
-    let path = |selector: &str| format!("/v1/dead-letters/{}", segment(selector));
     let (response, done) = match verb {
         DeadLetterVerb::List(asked) => {
-            return listing::any(session, ("/v1/dead-letters", &shape::DEAD_LETTER), &asked);
+            return listing::any(
+                session,
+                (ops::dead_letter_list(), &shape::DEAD_LETTER),
+                &asked,
+            );
         }
         DeadLetterVerb::Resend { selector } => (
-            session.client.post(&(path(&selector) + "/resend"), &())?,
+            session.client.call(ops::dead_letter_resend(&selector))?,
             "queued",
         ),
         DeadLetterVerb::Discard { selector } => (
-            session
-                .client
-                .send(Verb::Delete, &path(&selector), None::<&()>)?,
+            session.client.call(ops::dead_letter_discard(&selector))?,
             "discarded",
         ),
     };

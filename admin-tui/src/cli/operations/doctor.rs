@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use jiff::tz::TimeZone;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use strowger_api::ops::{self, Request};
 use strowger_api::{Alarm, CallSound, Cluster, ExtensionInfo, Figures, Node, Overview, Trunk};
 
 use crate::cli::Session;
@@ -74,12 +75,12 @@ impl Check {
 
 /// Makes every check; exit code 1 when one finds something wrong. Notes and warnings do not count.
 pub fn run(session: &Session) -> Result<Exit, Failure> {
-    let cluster: Cluster = session.client.get("/v1/cluster")?;
+    let cluster = session.client.call(ops::cluster_show())?;
     let zone = TimeZone::get(&cluster.timezone).unwrap_or(TimeZone::UTC);
-    let mut nodes: Vec<Node> = session.client.get("/v1/nodes")?;
-    let figures: Vec<Figures> = session.client.get("/v1/figures")?;
-    let overview: Overview = session.client.get("/v1/overview")?;
-    let calls = visible::<CallSound>(session, "/v1/calls")?.unwrap_or_default();
+    let mut nodes = session.client.call(ops::node_list())?;
+    let figures = session.client.call(ops::statistics_live())?;
+    let overview = session.client.call(ops::overview())?;
+    let calls = visible::<CallSound>(session, ops::call_list().cast())?.unwrap_or_default();
     let mut checks = vec![
         urls_answer(session),
         nodes_answer(&nodes),
@@ -106,17 +107,17 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
         backup_is_new(&cluster, &overview.alarms, &zone),
     ];
     checks.extend(continuous_backup::run(&cluster, &overview.alarms, &zone));
-    if let Some(trunks) = visible::<Trunk>(session, "/v1/trunks")? {
+    if let Some(trunks) = visible(session, ops::trunk_list())? {
         checks.push(trunks_work(&trunks, &overview.alarms).needs_quorum(&overview.alarms));
     }
-    if let Some(extensions) = visible::<ExtensionInfo>(session, "/v1/extensions")? {
+    if let Some(extensions) = visible(session, ops::extension_list())? {
         checks.push(phones_log_in(&extensions, &overview.alarms).needs_quorum(&overview.alarms));
     }
     checks.extend(connectors::run(session, &overview.alarms)?);
     // Older nodes lack this route.
     if session
         .client
-        .get::<Vec<Value>>("/v1/fax-lines")
+        .call(ops::fax_lines().json_items())
         .is_ok_and(|lines| !lines.is_empty())
     {
         checks.push(
@@ -128,7 +129,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     for _ in 1..limits::HASH_ROUNDS {
         if applied_differs(&nodes) {
             std::thread::sleep(limits::HASH_PAUSE);
-            nodes = session.client.get("/v1/nodes")?;
+            nodes = session.client.call(ops::node_list())?;
         }
     }
     checks.push(states_are_equal(&nodes).needs_all(&nodes));
@@ -137,8 +138,11 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
 }
 
 /// The list at `path`; `None` for tokens for some queues only, which may not see it.
-fn visible<T: DeserializeOwned>(session: &Session, path: &str) -> Result<Option<Vec<T>>, Failure> {
-    match session.client.get(path) {
+fn visible<T: DeserializeOwned>(
+    session: &Session,
+    request: Request<Vec<T>>,
+) -> Result<Option<Vec<T>>, Failure> {
+    match session.client.call(request) {
         Ok(list) => Ok(Some(list)),
         Err(Failure::Answered {
             status: Some(403), ..
@@ -205,7 +209,7 @@ fn urls_answer(session: &Session) -> Check {
         .filter_map(|(index, _)| {
             session
                 .client
-                .get_from::<Cluster>(index, "/v1/cluster")
+                .get_from::<Cluster>(index, ops::cluster_show().target())
                 .err()
         })
         .collect();

@@ -1,11 +1,10 @@
 //! `strowger restore …`: outbound work that is held after `strowgerd restore`.
 
+use strowger_api::ops;
+
 use crate::cli::Session;
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
-
-const PATH: &str = "/v1/restore-holds";
 
 /// Verbs of the hold.
 #[derive(Debug, clap::Subcommand)]
@@ -28,15 +27,12 @@ pub enum RestoreVerb {
 
 /// Runs a verb of the hold.
 pub fn run(session: &Session, verb: RestoreVerb) -> Result<Exit, Failure> {
-    let (item, action, done) = match verb {
-        RestoreVerb::Status => return session.list(PATH, &shape::RESTORE_HOLD),
-        RestoreVerb::Resume { item } => (item, "resume", "resumed"),
-        RestoreVerb::Discard { item } => (item, "discard", "discarded"),
+    let (request, done) = match verb {
+        RestoreVerb::Status => return session.list(ops::restore_status(), &shape::RESTORE_HOLD),
+        RestoreVerb::Resume { item } => (ops::restore_resume(&item), "resumed"),
+        RestoreVerb::Discard { item } => (ops::restore_discard(&item), "discarded"),
     };
-    let response = session
-        .client
-        .post(&format!("{PATH}/{}/{action}", segment(&item)), &())?;
-    let items = response.as_array().map(Vec::as_slice).unwrap_or_default();
+    let items = &session.client.call(request.json_items())?;
     let names: Vec<String> = items
         .iter()
         .map(|item| render::cell("", &item["id"]))

@@ -2,12 +2,10 @@
 
 use clap::Subcommand;
 use serde_json::{Value, json};
-use strowger_api::{CampaignPerson, CampaignTrial};
+use strowger_api::{CampaignPerson, CampaignTrial, ops};
 
 use crate::cli::Session;
-use crate::cli::crm::customer::with_query;
 use crate::cli::listing::{self, AnyList};
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 
@@ -62,34 +60,30 @@ pub enum CampaignVerb {
 pub fn run(session: &Session, verb: CampaignVerb) -> Result<Exit, Failure> {
     match verb {
         CampaignVerb::List(asked) => {
-            listing::any(session, ("/v1/campaigns", &shape::CAMPAIGN), &asked)
+            listing::any(session, (ops::campaign_list(), &shape::CAMPAIGN), &asked)
         }
         CampaignVerb::Show { name } => {
-            let campaign: Value = session.client.get(&path(&name))?;
+            let campaign = session.client.call(ops::campaign_show(&name).json())?;
             show(session, campaign)
         }
         CampaignVerb::Try { name, limit } => trial(session, &name, limit.unwrap_or(NAMED)),
         CampaignVerb::Compliance { name, daily } => session.list(
-            &format!("{}/compliance?daily={daily}", path(&name)),
+            ops::campaign_compliance(&name).param("daily", daily),
             &shape::COMPLIANCE,
         ),
         CampaignVerb::Results { name } => {
-            let campaign: strowger_api::Campaign = session.client.get(&path(&name))?;
+            let campaign = session.client.call(ops::campaign_show(&name))?;
             super::campaign_results::print(session, &campaign)
         }
-        CampaignVerb::Pause { name } => turn(session, &name, "pause"),
-        CampaignVerb::Resume { name } => turn(session, &name, "resume"),
+        CampaignVerb::Pause { name } => show(
+            session,
+            session.client.call(ops::campaign_pause(&name).json())?,
+        ),
+        CampaignVerb::Resume { name } => show(
+            session,
+            session.client.call(ops::campaign_resume(&name).json())?,
+        ),
     }
-}
-
-fn path(name: &str) -> String {
-    format!("/v1/campaigns/{}", segment(name))
-}
-
-fn turn(session: &Session, name: &str, word: &str) -> Result<Exit, Failure> {
-    let path = format!("{}/{word}", path(name));
-    let campaign = session.client.post(&path, &json!({}))?;
-    show(session, campaign)
 }
 
 fn show(session: &Session, mut campaign: Value) -> Result<Exit, Failure> {
@@ -121,8 +115,9 @@ fn trial(session: &Session, name: &str, limit: usize) -> Result<Exit, Failure> {
     loop {
         let wanted = limit.saturating_sub(all.people.len()).to_string();
         let query = [("after", all.next.take()), ("limit", Some(wanted))];
-        let path = with_query(&format!("{}/try", path(name)), &query);
-        let part: CampaignTrial = session.client.get(&path)?;
+        let part = session
+            .client
+            .call(ops::campaign_try(name).params(&query))?;
         all.customers += part.customers;
         all.found += part.found;
         all.callable += part.callable;

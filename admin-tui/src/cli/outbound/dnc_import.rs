@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use strowger_api::ops::Request;
 use strowger_api::{CustomerReject, ImportCheck, OptOutWish};
 use strowger_table::{Field, Locale, Row, Schema, Table, cell, crm, fold};
 
@@ -30,7 +31,7 @@ const PHONE_HINTS: [&str; 8] = [
 pub fn run(
     session: &Session,
     args: &TableArgs,
-    path: &str,
+    request: &Request<Value, OptOutWish>,
     why: Option<&str>,
 ) -> Result<Exit, Failure> {
     let options = args.options(session, &NotationArgs::default())?;
@@ -65,7 +66,7 @@ pub fn run(
                 }));
             }
             for part in found.chunks(limits::IMPORT_ROWS) {
-                stored += store(session, part, path, why, args.dry_run, &mut failed)?;
+                stored += store(session, part, request, why, args.dry_run, &mut failed)?;
             }
             rejects.add_listed(batch, &failed);
             Ok(())
@@ -94,7 +95,7 @@ pub fn run(
 fn store(
     session: &Session,
     found: &[(u64, String)],
-    path: &str,
+    request: &Request<Value, OptOutWish>,
     why: Option<&str>,
     is_dry_run: bool,
     failed: &mut Vec<CustomerReject>,
@@ -124,9 +125,9 @@ fn store(
     }
     let count = numbers.len();
     if !is_dry_run && count > 0 {
-        table::send::<Value>(
+        table::send(
             session,
-            path,
+            request,
             &OptOutWish {
                 numbers,
                 why: why.map(str::to_owned),

@@ -6,14 +6,12 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
-use strowger_api::{Action, Campaign, OptOutWish, Task, TaskPage, TaskWish};
+use strowger_api::{Action, Campaign, OptOutWish, Task, TaskConversion, TaskWish, ops};
 
 use super::{dnc_import, task_import};
 use crate::cli::Session;
-use crate::cli::crm::customer::with_query;
 use crate::cli::listing::{Paged, paged, tell_of_cut};
 use crate::cli::table::{NotationArgs, TableArgs};
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::sheet::{Column, Kind as Form, Layout, Sheet};
@@ -214,18 +212,19 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
                 why: asked.why,
                 data: asked.set.into_iter().collect(),
             };
-            let task = session.client.post("/v1/tasks", &wish)?;
+            let task = session.client.send(ops::task_add().json(), &wish)?;
             session.one(&shape::TASK, &task)
         }
         TaskVerb::Convert { id, undo } => {
-            let path = format!("/v1/tasks/{}/conversion", segment(&id));
-            session.client.post(&path, &json!({ "converted": !undo }))?;
+            session
+                .client
+                .send(ops::task_convert(&id), &TaskConversion { converted: !undo })?;
             session.print("done\n")
         }
         TaskVerb::Drop { id, why } => {
-            let path = format!("/v1/tasks/{}", segment(&id));
-            let path = with_query(&path, &[("why", why)]);
-            session.client.send(Verb::Delete, &path, None::<&()>)?;
+            session
+                .client
+                .call(ops::task_drop(&id).params(&[("why", why)]))?;
             session.print("done\n")
         }
         TaskVerb::Import {
@@ -239,7 +238,7 @@ pub fn run(session: &Session, verb: TaskVerb) -> Result<Exit, Failure> {
 
 /// In a table, each part of the response that is set gets its own line.
 fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
-    let mut task: Value = session.client.get(&format!("/v1/tasks/{}", segment(id)))?;
+    let mut task = session.client.call(ops::task_show(id).json())?;
     if let Some(fields) = task
         .as_object_mut()
         .filter(|_| session.output == Output::Table)
@@ -262,7 +261,7 @@ pub fn opt_out(
     client: Option<String>,
 ) -> Result<Exit, Failure> {
     let selection = [("client", client.clone())];
-    let path = with_query("/v1/optouts", &selection);
+    let add = ops::dnc_add().params(&selection);
     match verb {
         OptOutVerb::List {
             number,
@@ -270,8 +269,9 @@ pub fn opt_out(
             limit,
         } => {
             let list = Paged {
-                path: "/v1/optouts",
-                query: &[("number", number), ("client", client)],
+                request: ops::dnc_list()
+                    .params(&[("number", number), ("client", client)])
+                    .json_items(),
                 cursor: "number",
                 after,
                 limit,
@@ -279,17 +279,16 @@ pub fn opt_out(
             paged(session, list, &shape::OPT_OUT)
         }
         OptOutVerb::Add { numbers, why } => {
-            session.client.post(&path, &OptOutWish { numbers, why })?;
+            session.client.send(add, &OptOutWish { numbers, why })?;
             session.print("done\n")
         }
         OptOutVerb::Remove { number } => {
-            let path = with_query(&format!("/v1/optouts/{}", segment(&number)), &selection);
-            session.client.send(Verb::Delete, &path, None::<&()>)?;
+            session
+                .client
+                .call(ops::dnc_remove(&number).params(&selection))?;
             session.print("done\n")
         }
-        OptOutVerb::Import { table, why } => {
-            dnc_import::run(session, &table, &path, why.as_deref())
-        }
+        OptOutVerb::Import { table, why } => dnc_import::run(session, &table, &add, why.as_deref()),
     }
 }
 
@@ -310,7 +309,7 @@ fn each(
             ("after", after),
             ("limit", Some(left.min(limits::RECORDS_PAGE).to_string())),
         ];
-        let page: TaskPage = session.client.get(&with_query("/v1/tasks", &query))?;
+        let page = session.client.call(ops::task_list().params(&query))?;
         left = left.saturating_sub(page.tasks.len());
         page.tasks.into_iter().try_for_each(&mut take)?;
         after = page.next;
@@ -364,9 +363,7 @@ fn export(session: &Session, file: &Path, wanted: &Selection) -> Result<Exit, Fa
         wanted.limit.unwrap_or(usize::MAX),
         |task| {
             let task: Task = if is_proof {
-                session
-                    .client
-                    .get(&format!("/v1/tasks/{}", segment(&task.id)))?
+                session.client.call(ops::task_show(&task.id))?
             } else {
                 task
             };
@@ -397,9 +394,7 @@ fn response_columns(session: &Session, wanted: &Selection) -> Result<Vec<Column>
     };
     let Campaign {
         fields, results, ..
-    } = session
-        .client
-        .get(&format!("/v1/campaigns/{}", segment(name)))?;
+    } = session.client.call(ops::campaign_show(name))?;
     let fixed = [
         (!results.variants.is_empty()).then_some("Variant"),
         results.conversion.map(|_| "Converted"),

@@ -1,13 +1,12 @@
 //! `strowger task import`: a campaign's call list. A column is dialled only if it certainly holds phone numbers.
 
 use serde_json::json;
-use strowger_api::{Campaign, CustomerReject, ImportCheck, TaskLine, TaskUpload, TasksTaken};
+use strowger_api::{Campaign, CustomerReject, ImportCheck, TaskLine, TaskUpload, TasksTaken, ops};
 use strowger_table::{Error, Field, Form, Locale, Row, Schema, Table, cell, crm};
 
 use crate::cli::Session;
 use crate::cli::reject_file::Rejects;
 use crate::cli::table::{self, NotationArgs, TableArgs};
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 
@@ -19,13 +18,10 @@ pub fn run(
     notation: &NotationArgs,
 ) -> Result<Exit, Failure> {
     let options = args.options(session, notation)?;
-    let Campaign { fields, .. } = session
-        .client
-        .get(&format!("/v1/campaigns/{}", segment(campaign)))?;
+    let Campaign { fields, .. } = session.client.call(ops::campaign_show(campaign))?;
     let mut table = args.open(&schema(&fields), &options)?;
     find_numbers(&mut table).map_err(|error| args.failure(error))?;
     table::report(&table);
-    let path = format!("/v1/campaigns/{}/import", segment(campaign));
     let (mut total, mut rejects, mut with_spare) =
         (TasksTaken::default(), Rejects::new(args, &table), 0);
     args.each_batch(&table, |rows| {
@@ -50,7 +46,11 @@ pub fn run(
                 },
             )?);
         } else {
-            let taken: TasksTaken = table::send(session, &path, &TaskUpload { rows: tasks })?;
+            let taken: TasksTaken = table::send(
+                session,
+                &ops::task_import(campaign),
+                &TaskUpload { rows: tasks },
+            )?;
             (total.made, total.known) = (total.made + taken.made, total.known + taken.known);
             failed.extend(taken.rejects);
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use strowger_api::ops::Request;
 use strowger_table::{Error, Row, Schema, Source, Table};
 
 use crate::cli::Session;
@@ -15,7 +16,7 @@ use crate::text::clean;
 
 /// One kind of import.
 pub(crate) struct AtomicImport {
-    pub(crate) path: &'static str,
+    pub(crate) request: Request<Value, Value>,
     pub(crate) schema: Schema,
     pub(crate) require: fn(&Table) -> Result<(), Error>,
     pub(crate) replace: bool,
@@ -62,7 +63,10 @@ impl AtomicImport {
         if self.replace && reasons.is_empty() {
             request["replace"] = Value::Bool(true);
         }
-        let answer = session.client.post(self.path, &request).map_err(invalid)?;
+        let answer = session
+            .client
+            .send(self.request.clone(), &request)
+            .map_err(invalid)?;
         for row in answer["rejected"].as_array().into_iter().flatten() {
             reasons.insert(
                 row["line"].as_u64().unwrap_or_default(),

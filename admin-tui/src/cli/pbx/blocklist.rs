@@ -1,15 +1,12 @@
 //! `strowger blocklist …`: inbound callers that are rejected.
 
 use clap::Subcommand;
-use strowger_api::NewBlock;
+use strowger_api::{NewBlock, ops};
 
 use crate::cli::Session;
 use crate::cli::listing::{self, AnyList};
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::{self, shape};
-
-const PATH: &str = "/v1/blocklist";
 
 /// Verbs of the blocklist.
 #[derive(Debug, Subcommand)]
@@ -35,9 +32,15 @@ pub enum BlocklistVerb {
 /// Runs a verb of the blocklist.
 pub fn run(session: &Session, verb: BlocklistVerb) -> Result<Exit, Failure> {
     match verb {
-        BlocklistVerb::List(asked) => listing::any(session, (PATH, &shape::BLOCKED_CALLER), &asked),
+        BlocklistVerb::List(asked) => listing::any(
+            session,
+            (ops::blocklist_list(), &shape::BLOCKED_CALLER),
+            &asked,
+        ),
         BlocklistVerb::Add { callers, reason } => {
-            let added = session.client.post(PATH, &NewBlock { callers, reason })?;
+            let added = session
+                .client
+                .send(ops::blocklist_add().json(), &NewBlock { callers, reason })?;
             let mut entries = added.as_array().cloned().unwrap_or_default();
             session.localise(&shape::BLOCKED_CALLER, &mut entries);
             session.print(&render::list(
@@ -47,11 +50,7 @@ pub fn run(session: &Session, verb: BlocklistVerb) -> Result<Exit, Failure> {
             ))
         }
         BlocklistVerb::Remove { caller } => {
-            session.client.send(
-                Verb::Delete,
-                &format!("{PATH}/{}", segment(&caller)),
-                None::<&()>,
-            )?;
+            session.client.call(ops::blocklist_remove(&caller))?;
             session.print("done\n")
         }
     }

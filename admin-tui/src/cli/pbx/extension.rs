@@ -1,7 +1,7 @@
 //! `strowger extension …`: the list, imports from a table, forwards and do not disturb.
 
 use clap::Subcommand;
-use strowger_api::{Action, ExtensionsImported};
+use strowger_api::{Action, ExtensionsImported, ops};
 use strowger_table::pbx;
 
 use super::atomic_import::AtomicImport;
@@ -98,13 +98,13 @@ pub enum Switch {
 pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
     match verb {
         ExtensionVerb::List(asked) => {
-            listing::any(session, ("/v1/extensions", &shape::EXTENSION), &asked)
+            listing::any(session, (ops::extension_list(), &shape::EXTENSION), &asked)
         }
         ExtensionVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "extension", verb),
-        ExtensionVerb::Show { name } => session.show("/v1/extensions", &name, &shape::EXTENSION),
+        ExtensionVerb::Show { name } => session.show(ops::extension_show(&name), &shape::EXTENSION),
         ExtensionVerb::Import { table, replace } => import(session, &table, replace),
         ExtensionVerb::Trace { name, form } => {
-            crate::cli::call::ladder::trace(session, "/v1/extensions", &name, &form)
+            crate::cli::call::ladder::show(session, ops::extension_trace(&name), &form)
         }
         ExtensionVerb::Forward(wish) => forward(session, wish),
         ExtensionVerb::Dnd { name, state } => session.act(Action::ExtensionDnd {
@@ -136,19 +136,13 @@ fn forward(session: &Session, wish: ForwardArgs) -> Result<Exit, Failure> {
 
 fn import(session: &Session, args: &TableArgs, replace: bool) -> Result<Exit, Failure> {
     let import = AtomicImport {
-        path: "/v1/extensions/import",
+        request: ops::extension_import().cast(),
         schema: pbx::extensions(),
         require: pbx::require_extensions,
         replace,
     };
     let answer = import.run(session, args)?;
-    let result: ExtensionsImported = serde_json::from_value(answer.clone()).map_err(|error| {
-        let client = &session.client;
-        Failure::Garbled {
-            url: client.endpoint(client.attached()).to_string(),
-            why: error.to_string(),
-        }
-    })?;
+    let result: ExtensionsImported = session.client.decode(&answer)?;
     let passwords = result.generated.iter().map(|one| {
         format!(
             "generated password for {}: {}\n",
@@ -180,6 +174,6 @@ fn text(result: &ExtensionsImported) -> String {
 /// Lists registered phones.
 pub fn registrations(session: &Session, verb: &ListVerb) -> Result<Exit, Failure> {
     let ListVerb::List(asked) = verb;
-    let list_at = ("/v1/registrations", &shape::REGISTRATION);
+    let list_at = (ops::registration_list(), &shape::REGISTRATION);
     listing::any(session, list_at, asked)
 }

@@ -1,13 +1,11 @@
 //! `strowger hours …`: shows opening hours now or on a given day, and opens or closes by hand.
 
 use clap::Subcommand;
-use serde_json::Value;
-use strowger_api::Action;
+use strowger_api::{Action, ops};
 
 use crate::cli::Session;
 use crate::cli::listing::{self, AnyList};
 use crate::cli::site::edit::ObjectVerb;
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 use crate::text;
@@ -57,17 +55,13 @@ pub fn run(session: &Session, verb: HoursVerb) -> Result<Exit, Failure> {
         session.act(Action::HoursOverride { hours, open, for_s })
     };
     match verb {
-        HoursVerb::List(asked) => listing::any(session, ("/v1/hours", &shape::HOURS), &asked),
+        HoursVerb::List(asked) => listing::any(session, (ops::hours_list(), &shape::HOURS), &asked),
         HoursVerb::Edit(verb) => crate::cli::site::edit::run_in(session, "hours", verb),
-        HoursVerb::Show { name, date: None } => session.show("/v1/hours", &name, &shape::HOURS),
+        HoursVerb::Show { name, date: None } => session.show(ops::hours_show(&name), &shape::HOURS),
         HoursVerb::Show {
             name,
             date: Some(date),
-        } => {
-            let path = format!("/v1/hours/{}/days/{}", segment(&name), segment(&date));
-            let day: Value = session.client.get(&path)?;
-            session.one(&shape::HOURS_DAY, &day)
-        }
+        } => session.show(ops::hours_day(&name, &date), &shape::HOURS_DAY),
         HoursVerb::Open { name, for_s } => by_hand(name, Some(true), Some(for_s)),
         HoursVerb::Close { name, for_s } => by_hand(name, Some(false), Some(for_s)),
         HoursVerb::Follow { name } => by_hand(name, None, None),

@@ -2,14 +2,13 @@
 
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_api::PhoneWish;
+use strowger_api::{PhoneWish, ops};
 use strowger_table::pbx;
 
 use super::atomic_import::AtomicImport;
 use crate::cli::Session;
 use crate::cli::listing::{self, AnyList};
 use crate::cli::table::TableArgs;
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 use crate::text::clean;
@@ -78,26 +77,24 @@ pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
                 lamps,
                 auto_answer,
             };
-            let phone = session.client.post("/v1/phones", &wish)?;
+            let phone = session.client.send(ops::phone_add().json(), &wish)?;
             match session.output {
                 Output::Table => session.print(&to_enter("the phone", &phone)),
                 Output::Json | Output::Csv => session.one(&shape::PHONE, &phone),
             }
         }
         PhoneVerb::Import(args) => import(session, &args),
-        PhoneVerb::List(asked) => listing::any(session, ("/v1/phones", &shape::PHONE), &asked),
-        PhoneVerb::Show { mac } => session.show("/v1/phones", &mac, &shape::PHONE),
+        PhoneVerb::List(asked) => listing::any(session, (ops::phone_list(), &shape::PHONE), &asked),
+        PhoneVerb::Show { mac } => session.show(ops::phone_show(&mac), &shape::PHONE),
         PhoneVerb::Renew { mac } => {
-            let path = format!("/v1/phones/{}/renew", segment(&mac));
-            let phone = session.client.post(&path, &serde_json::json!({}))?;
+            let phone = session.client.call(ops::phone_renew(&mac).json())?;
             match session.output {
                 Output::Table => session.print("done; restart the phone\n"),
                 Output::Json | Output::Csv => session.one(&shape::PHONE, &phone),
             }
         }
         PhoneVerb::Remove { mac } => {
-            let path = format!("/v1/phones/{}", segment(&mac));
-            session.client.send(Verb::Delete, &path, None::<&()>)?;
+            session.client.call(ops::phone_remove(&mac))?;
             session.print("done\n")
         }
     }
@@ -105,7 +102,7 @@ pub fn run(session: &Session, verb: PhoneVerb) -> Result<Exit, Failure> {
 
 fn import(session: &Session, args: &TableArgs) -> Result<Exit, Failure> {
     let import = AtomicImport {
-        path: "/v1/phones/import",
+        request: ops::phone_import().cast(),
         schema: pbx::phones(),
         require: pbx::require_phones,
         replace: false,

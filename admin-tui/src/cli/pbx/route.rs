@@ -1,9 +1,9 @@
 //! `strowger route test`: how a call would be routed.
 
 use clap::Subcommand;
+use strowger_api::ops;
 
 use crate::cli::Session;
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -25,15 +25,6 @@ pub enum RouteVerb {
 /// Shows the way that a call would take.
 pub fn route(session: &Session, verb: RouteVerb) -> Result<Exit, Failure> {
     let RouteVerb::Test { from, to, at } = verb;
-    let path = format!("/v1/route?from={}&to={}", segment(&from), segment(&to));
-    let way = session.client.get(&at_time(path, at))?;
-    session.one(&shape::ROUTE_TEST, &way)
-}
-
-/// Adds the time to a path that asks for something at a time.
-pub(crate) fn at_time(path: String, at: Option<String>) -> String {
-    match at {
-        Some(at) => format!("{path}&at={}", segment(&at)),
-        None => path,
-    }
+    let query = [("from", Some(from)), ("to", Some(to)), ("at", at)];
+    session.show(ops::route_test().params(&query), &shape::ROUTE_TEST)
 }

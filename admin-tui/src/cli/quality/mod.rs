@@ -7,18 +7,15 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use strowger_api::{
     NewEvaluation, NewReview, NewReviewComment, NewReviewReply, ReviewComment, ReviewDetail,
-    ScorecardCriterion,
+    ScorecardCriterion, ops,
 };
 
 use super::Session;
-use super::crm::customer::with_query;
 use super::listing::{self, Paged};
-use crate::client::{Client, Verb, segment};
+use crate::client::Client;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
-
-const PATH: &str = "/v1/reviews";
 
 /// Verbs of quality reviews.
 #[derive(Debug, Subcommand)]
@@ -172,8 +169,8 @@ pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> 
                     scorecard,
                 },
                 calibration| {
-        client.post(
-            PATH,
+        client.send(
+            ops::review_add().json(),
             &NewReview {
                 contact,
                 agent,
@@ -187,24 +184,22 @@ pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> 
         ReviewVerb::Scores { by, selection } => {
             let mut query = selection.query();
             query.push(("by", Some(by)));
-            return session.list(
-                &with_query("/v1/quality/scores", &query),
-                &shape::QUALITY_SCORES,
-            );
+            return session.list(ops::review_scores().params(&query), &shape::QUALITY_SCORES);
         }
         ReviewVerb::Remove { id, comment } => {
-            let part = comment
-                .map(|n| format!("/comments/{n}"))
-                .unwrap_or_default();
-            return session.outcome(&client.send(Verb::Delete, &path(&id, &part), None::<&()>)?);
+            let request = match comment {
+                Some(comment) => ops::review_remove_comment(&id, &comment.to_string()).json(),
+                None => ops::review_remove(&id),
+            };
+            return session.outcome(&client.call(request)?);
         }
-        ReviewVerb::Show { id } => client.get(&path(&id, ""))?,
+        ReviewVerb::Show { id } => client.call(ops::review_show(&id).json())?,
         ReviewVerb::Add(args) => open(args, false)?,
         ReviewVerb::Calibrate(args) => open(args, true)?,
         ReviewVerb::Score(args) => {
-            let review: ReviewDetail = client.get(&path(&args.id, ""))?;
-            client.post(
-                &path(&args.id, "/evaluations"),
+            let review = client.call(ops::review_show(&args.id))?;
+            client.send(
+                ops::review_score(&args.id).json(),
                 &evaluation(&review, &args)?,
             )?
         }
@@ -213,8 +208,8 @@ pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> 
             text,
             at: at_ms,
             message,
-        } => client.post(
-            &path(&id, "/comments"),
+        } => client.send(
+            ops::review_comment(&id).json(),
             &NewReviewComment {
                 text,
                 at_ms,
@@ -223,20 +218,19 @@ pub(super) fn run(session: &Session, verb: ReviewVerb) -> Result<Exit, Failure> 
         )?,
         ReviewVerb::Reply { id, text, dispute } => {
             let text = text.unwrap_or_default();
-            client.post(&path(&id, "/replies"), &NewReviewReply { text, dispute })?
+            client.send(
+                ops::review_reply(&id).json(),
+                &NewReviewReply { text, dispute },
+            )?
         }
-        ReviewVerb::Close { id } => client.post(&path(&id, "/close"), &())?,
+        ReviewVerb::Close { id } => client.call(ops::review_close(&id).json())?,
     };
     show(session, &review)
 }
 
 /// The URL of a review's page.
 pub fn page_url(client: &Client, id: &str) -> String {
-    super::recording::reached_by_others(client).url(&format!("/review/{}", segment(id)))
-}
-
-fn path(id: &str, part: &str) -> String {
-    format!("{PATH}/{}{part}", segment(id))
+    super::recording::reached_by_others(client).url(&format!("/review/{}", ops::percent_encode(id)))
 }
 
 fn list(session: &Session, args: ListArgs) -> Result<Exit, Failure> {
@@ -245,8 +239,7 @@ fn list(session: &Session, args: ListArgs) -> Result<Exit, Failure> {
     listing::paged(
         session,
         Paged {
-            path: PATH,
-            query: &query,
+            request: ops::review_list().params(&query).json_items(),
             cursor: "id",
             after: args.after,
             limit: args.limit,

@@ -4,13 +4,13 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
-use serde_json::{Value, json};
+use serde_json::json;
+use strowger_api::ops::{self, Request};
 use strowger_api::{HoldWish, ReviewWish};
 
 use super::Session;
-use super::crm::customer::with_query;
 use super::listing::{self, Order};
-use crate::client::{Client, Verb, segment};
+use crate::client::Client;
 use crate::endpoint::Endpoint;
 use crate::error::{Exit, Failure};
 use crate::limits;
@@ -101,10 +101,6 @@ pub enum RecordingVerb {
     },
 }
 
-fn path(id: &str, part: &str) -> String {
-    format!("/v1/recordings/{}{part}", segment(id))
-}
-
 /// Runs a verb of recordings.
 pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
     let client = &session.client;
@@ -129,10 +125,9 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
                 ("to", to.map(time)),
                 ("number", number),
             ];
-            let path = with_query("/v1/recordings", &query);
             order.check(&shape::RECORDING)?;
             listing::shown(&order, || {
-                let mut rows: Vec<Value> = client.get(&path)?;
+                let mut rows = client.call(ops::recording_list().params(&query).json_items())?;
                 let most = last
                     .unwrap_or(limits::RECORDS_USUAL)
                     .min(limits::RECORDS_PAGE);
@@ -146,25 +141,25 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
                 Ok(render::list(session.output, &shape::RECORDING, &rows))
             })
         }
-        RecordingVerb::Show { id } => session.show("/v1/recordings", &id, &shape::RECORDING),
+        RecordingVerb::Show { id } => session.show(ops::recording_show(&id), &shape::RECORDING),
         RecordingVerb::Export { id, file } => {
             let file = file.unwrap_or_else(|| PathBuf::from(format!("{id}.wav")));
             export(session, &id, &file)
         }
         RecordingVerb::Play { id, at } => {
-            client.post(&path(&id, "/play"), &json!({ "at": at }))?;
+            client.send(ops::recording_play(&id), &ops::PlayAt { at })?;
             session.print("done\n")
         }
         RecordingVerb::Link { id } => link(session, &id),
         RecordingVerb::Mark { id, mark, text } => {
             let wish = ReviewWish { mark, text };
-            client.send(Verb::Put, &path(&id, "/review"), Some(&wish))?;
+            client.send(ops::recording_mark(&id), &wish)?;
             session.print("done\n")
         }
         RecordingVerb::Hold { id } => hold(session, &id, true),
         RecordingVerb::Release { id } => hold(session, &id, false),
         RecordingVerb::Remove { id } => {
-            client.send(Verb::Delete, &path(&id, ""), None::<&()>)?;
+            client.call(ops::recording_remove(&id))?;
             session.print("done\n")
         }
     }
@@ -172,27 +167,21 @@ pub fn run(session: &Session, verb: RecordingVerb) -> Result<Exit, Failure> {
 
 fn hold(session: &Session, id: &str, on: bool) -> Result<Exit, Failure> {
     let wish = HoldWish { on };
-    let held = session
-        .client
-        .send(Verb::Put, &path(id, "/hold"), Some(&wish));
+    let held = session.client.send(ops::recording_hold(id), &wish);
     held.and_then(|_| session.print("done\n"))
 }
 
 /// The part of the interface that gives the sound as the name of a file says.
-fn sound_for(file: &Path) -> &'static str {
+fn audio_request(id: &str, file: &Path) -> Request<ops::FileBody> {
     let ending = file.extension().unwrap_or_default();
     let is_opus = ["opus", "ogg"]
         .iter()
         .any(|one| ending.eq_ignore_ascii_case(one));
-    if is_opus {
-        "/sound?format=opus"
-    } else {
-        "/sound"
-    }
+    ops::recording_export(id).params(&[("format", is_opus.then(|| "opus".to_owned()))])
 }
 
 fn export(session: &Session, id: &str, file: &Path) -> Result<Exit, Failure> {
-    write_sound(session, &path(id, sound_for(file)), file)
+    write_sound(session, audio_request(id, file).target(), file)
 }
 
 /// Writes the sound at a path of the interface into a file. It gets its name when all has come, so that a
@@ -227,11 +216,9 @@ pub(super) fn write_sound(session: &Session, wanted: &str, file: &Path) -> Resul
 }
 
 /// Makes a link to a recording, or to that of a call, as others reach it. Returns it with the time when it ends.
-pub fn link_to_recording(client: &Client, id: &str) -> Result<(String, Value), Failure> {
-    let made: Value = client.post(&path(id, "/link"), &json!({}))?;
-    let node = reached_by_others(client);
-    let link = node.url(made["path"].as_str().unwrap_or_default());
-    Ok((link, made["expires_at"].clone()))
+pub fn link_to_recording(client: &Client, id: &str) -> Result<(String, String), Failure> {
+    let made = client.call(ops::recording_link(id))?;
+    Ok((reached_by_others(client).url(&made.path), made.expires_at))
 }
 
 fn link(session: &Session, id: &str) -> Result<Exit, Failure> {
@@ -253,7 +240,9 @@ pub(super) fn reached_by_others(client: &Client) -> Endpoint {
     if !own.is_loopback() {
         return own;
     }
-    let nodes = client.get::<Vec<Value>>("/v1/nodes").unwrap_or_default();
+    let nodes = client
+        .call(ops::node_list().json_items())
+        .unwrap_or_default();
     let mut up = nodes.iter().filter(|node| node["state"] == "up");
     let address = up.find_map(|node| {
         let address: IpAddr = node["address"].as_str()?.parse().ok()?;
@@ -281,7 +270,8 @@ mod tests {
             ("call.wav", "/sound"),
             ("opus", "/sound"),
         ] {
-            assert_eq!(sound_for(Path::new(name)), wanted, "{name}");
+            let request = audio_request("r", Path::new(name));
+            assert!(request.target().ends_with(wanted), "{name}");
         }
     }
 }

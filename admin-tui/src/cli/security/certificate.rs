@@ -3,15 +3,12 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use strowger_api::CertificateUpload;
+use strowger_api::{CertificateUpload, ops};
 
 use crate::cli::Session;
-use crate::client::Verb;
 use crate::endpoint::read_small;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
-
-const PATH: &str = "/v1/certificate";
 
 /// Verbs of the certificate.
 #[derive(Debug, Subcommand)]
@@ -38,15 +35,17 @@ pub fn run(session: &Session, verb: CertificateVerb) -> Result<Exit, Failure> {
                 certificate: read_small(&certificate)?,
                 key: read_small(&key)?,
             };
-            session.client.send(Verb::Put, PATH, Some(&upload))?;
+            session
+                .client
+                .send(ops::certificate_install().json(), &upload)?;
         }
         CertificateVerb::Remove => {
-            session.client.send(Verb::Delete, PATH, None::<&()>)?;
+            session.client.call(ops::certificate_remove())?;
             return session.print("certificate removed\n");
         }
     }
     session.one(
         &shape::CERTIFICATE,
-        &session.client.get::<serde_json::Value>(PATH)?,
+        &session.client.call(ops::certificate_show().json())?,
     )
 }

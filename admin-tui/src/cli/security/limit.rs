@@ -1,12 +1,10 @@
 //! `strowger limit …` and `strowger ban …`: limits of calls outside, and sources that are held back.
 
 use clap::Subcommand;
-use serde_json::Value;
-use strowger_api::NewBan;
+use strowger_api::{NewBan, ops};
 
 use crate::cli::Session;
 use crate::cli::listing::{self, AnyList};
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 use crate::text;
@@ -50,10 +48,9 @@ pub enum BanVerb {
 /// Runs a verb of limits.
 pub fn run(session: &Session, verb: LimitVerb) -> Result<Exit, Failure> {
     match verb {
-        LimitVerb::List(asked) => listing::any(session, ("/v1/limits", &shape::LIMIT), &asked),
+        LimitVerb::List(asked) => listing::any(session, (ops::limit_list(), &shape::LIMIT), &asked),
         LimitVerb::Show { name } => {
-            let path = format!("/v1/limits/{}", segment(&name));
-            let mut report: Value = session.client.get(&path)?;
+            let mut report = session.client.call(ops::limit_show(&name).json())?;
             // Only its parts have times.
             let parts = &shape::LIMITED_CALL;
             session.localise(parts, std::slice::from_mut(&mut report));
@@ -65,7 +62,7 @@ pub fn run(session: &Session, verb: LimitVerb) -> Result<Exit, Failure> {
 /// Runs a verb of sources that are held back.
 pub fn ban(session: &Session, verb: BanVerb) -> Result<Exit, Failure> {
     match verb {
-        BanVerb::List(asked) => listing::any(session, ("/v1/bans", &shape::BAN), &asked),
+        BanVerb::List(asked) => listing::any(session, (ops::ban_list(), &shape::BAN), &asked),
         BanVerb::Add {
             source,
             for_s,
@@ -76,8 +73,7 @@ pub fn ban(session: &Session, verb: BanVerb) -> Result<Exit, Failure> {
                 for_s: Some(for_s),
                 reason,
             };
-            let made = session.client.post("/v1/bans", &wish)?;
-            match made["phones"].as_u64().unwrap_or_default() {
+            match session.client.send(ops::ban_add(), &wish)?.phones {
                 0 => session.print("done\n"),
                 phones => session.print(&format!(
                     "done; phones already registered from this source are exempt: {phones}\n"
@@ -85,9 +81,8 @@ pub fn ban(session: &Session, verb: BanVerb) -> Result<Exit, Failure> {
             }
         }
         BanVerb::Lift { source } => {
-            let path = format!("/v1/bans/{}", segment(&source));
             let client = &session.client;
-            client.send(Verb::Delete, &path, None::<&()>)?;
+            client.call(ops::ban_lift(&source))?;
             session.print("done\n")
         }
     }

@@ -12,7 +12,7 @@ use crossterm::terminal::{disable_raw_mode, enable_raw_mode};
 use rustls_pki_types::CertificateDer;
 use serde_json::json;
 use sha2::{Digest, Sha256};
-use strowger_api::LoginRequest;
+use strowger_api::{LoginRequest, ops};
 
 use crate::cli::Session;
 use crate::client::Client;
@@ -95,7 +95,7 @@ pub fn run(output: Output, given: &Files, login: &LoginArgs) -> Result<Exit, Fai
 
 /// Ends the session in use, and deletes it if `strowger login` saved it.
 pub fn logout(session: &Session) -> Result<Exit, Failure> {
-    match session.client.post("/v1/logout", &json!({})) {
+    match session.client.call(ops::logout()) {
         Ok(_)
         | Err(Failure::Answered {
             status: Some(401), ..
@@ -112,14 +112,14 @@ fn start_session(client: &Client, user: &str) -> Result<Token, Failure> {
         password: ask_secret("Password")?,
         code: None,
     };
-    let answer = match client.post("/v1/login", &request) {
+    let answer = match client.send(ops::login(), &request) {
         Err(Failure::Answered { problem, .. }) if problem.code == TOTP_REQUIRED => {
             request.code = Some(ask_secret("TOTP code")?).filter(|code| !code.is_empty());
-            client.post("/v1/login", &request)?
+            client.send(ops::login(), &request)?
         }
         other => other?,
     };
-    Token::parse(answer["token"].as_str().unwrap_or_default()).map_err(|why| Failure::Garbled {
+    Token::parse(&answer.token.unwrap_or_default()).map_err(|why| Failure::Garbled {
         url: client.endpoint(0).to_string(),
         why: format!("invalid token: {why}"),
     })

@@ -6,12 +6,10 @@ use std::path::Path;
 
 use clap::Subcommand;
 use serde_json::Value;
-use strowger_api::{AdminToken, TokenWish};
+use strowger_api::{TokenWish, ops};
 
 use crate::cli::Session;
 use crate::cli::call::cdr::moment;
-use crate::cli::crm::customer::with_query;
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Output, shape};
@@ -94,17 +92,16 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
                 client,
                 days,
             };
-            let made = session.client.post("/v1/tokens", &wish)?;
+            let made = session.client.send(ops::token_create().json(), &wish)?;
             match session.output {
                 // Print only the token, so that it can be sent into a file.
                 Output::Table => session.print(&format!("{}\n", word(&made, "token"))),
                 Output::Json | Output::Csv => session.one(&shape::NEW_TOKEN, &made),
             }
         }
-        TokenVerb::List => session.list("/v1/tokens", &shape::TOKEN),
+        TokenVerb::List => session.list(ops::token_list(), &shape::TOKEN),
         TokenVerb::Revoke { id } => {
-            let path = format!("/v1/tokens/{}", segment(&id));
-            session.client.send(Verb::Delete, &path, None::<&()>)?;
+            session.client.call(ops::token_revoke(&id))?;
             session.print("done\n")
         }
         TokenVerb::RenewAdmin => renew(session),
@@ -120,16 +117,7 @@ pub(crate) fn word(item: &Value, field: &str) -> String {
 /// Replaces the admin token, also in the file that this command read the old one from.
 fn renew(session: &Session) -> Result<Exit, Failure> {
     let file = session.client.access().token_file.as_deref();
-    let answer = session
-        .client
-        .post("/v1/tokens/renew-admin", &serde_json::json!({}))?;
-    let new: AdminToken = serde_json::from_value(answer.clone()).map_err(|error| {
-        let client = &session.client;
-        Failure::Garbled {
-            url: client.endpoint(client.attached()).to_string(),
-            why: error.to_string(),
-        }
-    })?;
+    let (new, answer) = session.client.call_with_json(ops::token_renew_admin())?;
     let written = match file.filter(|_| new.was_used) {
         Some(file) => replace(file, &new.token).map_err(|error| (file, error)),
         None => Ok(()),
@@ -166,7 +154,7 @@ fn replace(file: &Path, token: &str) -> io::Result<()> {
 /// Lists commands of people and programs, newest first, read page by page.
 pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
     if asked.findings {
-        return session.list("/v1/audit/findings", &shape::AUDIT_FINDING);
+        return session.list(ops::audit_findings(), &shape::AUDIT_FINDING);
     }
     let now = jiff::Timestamp::now();
     let time = |text: &Option<String>| text.as_deref().map(|text| moment(text, now));
@@ -183,7 +171,9 @@ pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
             ("to", time(&asked.to)),
             ("by", asked.by.clone()),
         ];
-        let found: Vec<Value> = session.client.get(&with_query("/v1/audit", &query))?;
+        let found = session
+            .client
+            .call(ops::audit().params(&query).json_items())?;
         more = found.len() == page;
         before = found.last().map(|last| word(last, "cursor"));
         entries.extend(found);

@@ -1,12 +1,11 @@
 //! `strowger user …`: login accounts, invitations and hot desking PINs.
 
 use clap::Subcommand;
-use serde_json::{Value, json};
-use strowger_api::{AgentPin, NewUser};
+use serde_json::Value;
+use strowger_api::{AgentPin, NewUser, ops};
 
 use super::token::word;
 use crate::cli::Session;
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 
@@ -60,9 +59,8 @@ pub enum UserVerb {
 /// Runs a subcommand.
 pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
     let client = &session.client;
-    let path = |name: &str, action: &str| format!("/v1/users/{}{action}", segment(name));
     let changed = match verb {
-        UserVerb::List => return session.list("/v1/users", &shape::USER),
+        UserVerb::List => return session.list(ops::user_list(), &shape::USER),
         UserVerb::Add {
             name,
             role,
@@ -79,24 +77,20 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
                 client: company,
                 agent_number: number,
             };
-            return print_invitation(session, &client.post("/v1/users", &user)?);
+            return print_invitation(session, &client.send(ops::user_add().json(), &user)?);
         }
         UserVerb::Reset { name } => {
-            return print_invitation(session, &client.post(&path(&name, "/reset"), &json!({}))?);
+            return print_invitation(session, &client.call(ops::user_reset(&name).json())?);
         }
         UserVerb::Pin { name } => {
-            let answer = client.send(
-                Verb::Put,
-                &path(&name, "/pin"),
-                Some(&AgentPin { pin: None }),
-            )?;
+            let answer = client.send(ops::user_pin(&name).json(), &AgentPin { pin: None })?;
             return match session.output {
                 Output::Table => session.print(&format!("{}\n", word(&answer, "pin"))),
                 Output::Json | Output::Csv => session.one(&shape::AGENT_PIN, &answer),
             };
         }
-        UserVerb::Logout { name } => client.post(&path(&name, "/logout"), &json!({}))?,
-        UserVerb::Remove { name } => client.send(Verb::Delete, &path(&name, ""), None::<&()>)?,
+        UserVerb::Logout { name } => client.call(ops::user_logout(&name))?,
+        UserVerb::Remove { name } => client.call(ops::user_remove(&name))?,
     };
     print_done(session, &changed)
 }

@@ -5,10 +5,10 @@ use std::path::Path;
 
 use base64::Engine;
 use serde_json::{Value, json};
-use strowger_api::{Agent, EditOp, NewLoan, SITE_FILE_KEYS, SiteEdit, SiteEdits, SiteObjects};
+use strowger_api::ops::{self, Request};
+use strowger_api::{EditOp, NewLoan, SITE_FILE_KEYS, SiteEdit, SiteEdits, SiteObjects};
 
 use crate::cli::Session;
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, Shape, shape};
 use crate::{limits, text};
@@ -190,19 +190,19 @@ pub(crate) fn add_agent(
         agent: agent.to_owned(),
         for_s,
     };
-    print_loan(session, &session.client.post("/v1/loans", &loan)?)
+    print_loan(
+        session,
+        &session.client.send(ops::queue_add_agent().json(), &loan)?,
+    )
 }
 
 /// Ends a loan, a permanent membership, or both.
 pub(crate) fn remove_agent(session: &Session, queue: &str, agent: &str) -> Result<Exit, Failure> {
-    let fetch = || {
-        session
-            .client
-            .get::<Agent>(&format!("/v1/agents/{}", segment(agent)))
-    };
+    let fetch = || session.client.call(ops::agent_show(agent));
     if fetch()?.loans.contains_key(queue) {
-        let path = format!("/v1/loans/{}/{}", segment(queue), segment(agent));
-        let answer = session.client.send(Verb::Delete, &path, None::<&()>)?;
+        let answer = session
+            .client
+            .call(ops::queue_remove_agent(queue, agent).json())?;
         match fetch() {
             Ok(agent) if agent.queues.iter().any(|own| own == queue) => {}
             // A borrowed agent leaves the token's scope with the loan.
@@ -247,7 +247,7 @@ fn send(
     let mut request = edit_request(edits)?;
     super::change(session, options, |dry_run, base| {
         (request.dry_run, request.base) = (dry_run, base);
-        client.post("/v1/site/edits", &request)
+        client.send(ops::site_edit().json(), &request)
     })
 }
 
@@ -279,11 +279,11 @@ pub fn edit_request(edits: Vec<SiteEdit>) -> Result<SiteEdits, Failure> {
 }
 
 /// The API path of a section, or of one of its objects.
-pub fn objects_path(section: &str, name: Option<&str>) -> String {
-    let name = name
-        .map(|name| format!("/{}", segment(name)))
-        .unwrap_or_default();
-    format!("/v1/site/objects/{}{name}", segment(section))
+pub fn objects_request(section: &str, name: Option<&str>) -> Request<SiteObjects> {
+    name.map_or_else(
+        || ops::site_list(section),
+        |name| ops::site_get(section, name),
+    )
 }
 
 /// A value as it is entered on the command line and in forms.
@@ -309,7 +309,7 @@ pub fn setting_text(value: &Value) -> String {
 }
 
 fn get(session: &Session, section: &str, name: Option<&str>) -> Result<Exit, Failure> {
-    let found: SiteObjects = session.client.get(&objects_path(section, name))?;
+    let found: SiteObjects = session.client.call(objects_request(section, name))?;
     if session.output == Output::Json {
         return session.print(&render::json(&json!(found)));
     }

@@ -9,11 +9,10 @@ use std::io::Write;
 use std::path::{Component, Path};
 
 use base64::Engine;
-use strowger_api::SiteVersion;
+use strowger_api::ops;
 
 use super::{Named, files_of, prompt_sets};
 use crate::cli::Session;
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::text;
 
@@ -22,7 +21,7 @@ const ELSEWHERE: &str = "elsewhere";
 
 /// Writes the site in force into a new folder.
 pub(crate) fn write(session: &Session, folder: &Path) -> Result<Exit, Failure> {
-    let shown: SiteVersion = session.client.get("/v1/site")?;
+    let shown = session.client.call(ops::site_show())?;
     let site = shown.text.unwrap_or_default();
     let mut named = files_of(&site);
     named.retain(|one| shown.files.contains(&one.path) || !strowger_api::is_sentence(&one.path));
@@ -46,9 +45,7 @@ pub(crate) fn write(session: &Session, folder: &Path) -> Result<Exit, Failure> {
             missing.push(path);
             continue;
         }
-        let part: SiteVersion = session
-            .client
-            .get(&format!("/v1/site?file={}", segment(path)))?;
+        let part = session.client.call(ops::site_show().param("file", path))?;
         let content = part.content.unwrap_or_default();
         let bytes = base64::engine::general_purpose::STANDARD.decode(content);
         let bytes = bytes.map_err(|error| Failure::Garbled {

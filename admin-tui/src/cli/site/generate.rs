@@ -18,7 +18,8 @@ use std::net::UdpSocket;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use serde_json::{Value, json};
+use serde_json::json;
+use strowger_api::ops;
 use strowger_table::{Locale, Options};
 
 use self::carrier::Carrier;
@@ -187,15 +188,14 @@ pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Resul
 impl Known {
     fn of(session: &Session) -> Self {
         let client = &session.client;
-        let site = client.get::<Value>("/v1/site").ok();
-        let text = site.as_ref().and_then(|site| site.get("text")?.as_str());
-        let nodes = client.get::<Vec<Value>>("/v1/nodes").unwrap_or_default();
-        let address = |node: &Value| node.get("address")?.as_str().map(str::to_owned);
+        let site = client.call(ops::site_show()).ok();
+        let text = site.as_ref().and_then(|site| site.text.as_deref());
+        let nodes = client.call(ops::node_list()).unwrap_or_default();
         Self {
             site: text
                 .and_then(|text| toml::from_str(text).ok())
                 .unwrap_or_default(),
-            nodes: nodes.iter().filter_map(address).collect(),
+            nodes: nodes.into_iter().map(|node| node.address).collect(),
         }
     }
 

@@ -19,7 +19,7 @@ use base64::Engine;
 use clap::Subcommand;
 use serde_json::Value;
 use strowger_api::{
-    SITE_FILE_KEYS, SITE_SECRET_KEYS, SITE_SPOKEN, SiteChange, SiteReport, SiteUpload,
+    SITE_FILE_KEYS, SITE_SECRET_KEYS, SITE_SPOKEN, SiteChange, SiteReport, SiteUpload, ops,
 };
 use strowger_types::misread;
 use toml::de::{DeTable, DeValue};
@@ -92,16 +92,16 @@ pub fn run(
             let mut upload = read(&file, options.dry_run, Missing::Refused)?;
             change(&session, options, |dry_run, base| {
                 (upload.dry_run, upload.base) = (dry_run, base);
-                session.client.post("/v1/site", &upload)
+                session.client.send(ops::site_apply().json(), &upload)
             })
         }
         SiteVerb::Rollback { version, base } => {
             let session = session()?;
-            let body = serde_json::json!({ "version": version, "base": base });
-            let change = session.client.post("/v1/site/rollback", &body)?;
+            let body = ops::Rollback { version, base };
+            let change = session.client.send(ops::site_rollback().json(), &body)?;
             print_change(&session, &change)
         }
-        SiteVerb::History => session()?.list("/v1/site/history", &shape::SITE_VERSION),
+        SiteVerb::History => session()?.list(ops::site_history(), &shape::SITE_VERSION),
         SiteVerb::Show { to: None } => show(&session()?),
         SiteVerb::Show { to: Some(folder) } => export::write(&session()?, &folder),
     }
@@ -122,8 +122,7 @@ pub(super) fn change(
         .map_err(invalid)
     };
     if !options.dry_run && !options.yes && confirm::is_somebody_there() {
-        let preview: SiteChange = serde_json::from_value(send(true, options.base)?)
-            .map_err(|error| garbled(session, &error))?;
+        let preview: SiteChange = session.client.decode(&send(true, options.base)?)?;
         options.base = Some(preview.version);
         if preview.diff.iter().any(|line| is_removal(line)) {
             let warnings = preview
@@ -179,7 +178,7 @@ fn until_spoken(
 
 /// Prints the text of the site as it was applied, so that it can be edited and applied again.
 fn show(session: &Session) -> Result<Exit, Failure> {
-    let version: Value = session.client.get("/v1/site")?;
+    let version = session.client.call(ops::site_show().json())?;
     if session.output != Output::Table {
         return session.one(&shape::SITE_VERSION, &version);
     }
@@ -218,9 +217,8 @@ fn clean_line(line: &str) -> String {
 fn check(session: &Session, file: &Path) -> Result<Exit, Failure> {
     // The exchange names missing files together with the other mistakes.
     let upload = read(file, true, Missing::LeftOut)?;
-    let answer = session.client.post("/v1/site/check", &upload)?;
-    let report: SiteReport =
-        serde_json::from_value(answer.clone()).map_err(|error| garbled(session, &error))?;
+    let answer = session.client.send(ops::site_check().json(), &upload)?;
+    let report: SiteReport = session.client.decode(&answer)?;
     let is_valid = report.mistakes.is_empty();
     if session.output != Output::Table {
         session.print(&render::json(&answer))?;
@@ -449,20 +447,9 @@ fn print_change(session: &Session, change: &Value) -> Result<Exit, Failure> {
                 secrets.map_or(&[], Vec::as_slice),
             )
         }
-        Output::Table => match serde_json::from_value::<SiteChange>(change.clone()) {
-            Ok(change) => change_text(&change),
-            Err(error) => return Err(garbled(session, &error)),
-        },
+        Output::Table => change_text(&session.client.decode(change)?),
     };
     session.print(&text)
-}
-
-fn garbled(session: &Session, error: &serde_json::Error) -> Failure {
-    let client = &session.client;
-    Failure::Garbled {
-        url: client.endpoint(client.attached()).to_string(),
-        why: error.to_string(),
-    }
 }
 
 fn change_text(change: &SiteChange) -> String {

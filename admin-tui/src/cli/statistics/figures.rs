@@ -4,12 +4,11 @@
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use strowger_api::{MEANINGS, OutcomeCount};
+use strowger_api::{MEANINGS, OutcomeCount, ops};
 
 use crate::cli::call::cdr::{self, ListArgs, Selection, moment};
 use crate::cli::listing::Order;
 use crate::cli::{Session, recording};
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, Shape, shape};
 use crate::{limits, text};
@@ -125,7 +124,7 @@ impl FiguresArgs {
     }
 
     /// The query for figures of a time; `None` for those since the cluster was made.
-    fn times(&self, now: jiff::Timestamp) -> Option<String> {
+    fn times(&self, now: jiff::Timestamp) -> Option<[(&'static str, Option<String>); 3]> {
         let by = match self.by {
             None => "whole",
             Some(By::Quarter) => "quarter",
@@ -148,13 +147,7 @@ impl FiguresArgs {
         };
         let to = self.to.as_deref().map(|to| moment(to, now));
         let to = to.or_else(|| self.yesterday.then(|| "today".to_owned()));
-        let mut query = format!("&by={by}");
-        for (key, time) in [("from", from), ("to", to)] {
-            if let Some(time) = time {
-                query.push_str(&format!("&{key}={}", segment(&time)));
-            }
-        }
-        Some(query)
+        Some([("by", Some(by.to_owned())), ("from", from), ("to", to)])
     }
 }
 
@@ -164,22 +157,20 @@ pub fn run(session: &Session, asked: &FiguresArgs) -> Result<Exit, Failure> {
         return channels(session, asked, channel.as_deref());
     }
     let subject = asked.subject();
-    let mut query = format!("of={}", subject.of);
-    if let Some(name) = subject.name {
-        query.push_str(&format!("&name={}", segment(name)));
-    }
+    let name = subject.name.map(ToString::to_string);
+    let mut query = vec![("of", Some(subject.of.to_owned())), ("name", name)];
     let times = asked.times(jiff::Timestamp::now());
     let is_past = times.is_some();
-    query.push_str(&times.unwrap_or_default());
+    query.extend(times.into_iter().flatten());
     if let Some(file) = &asked.file {
         return write(session, &query, file);
     }
-    let path = if is_past {
-        "/v1/figures/intervals"
+    let request = if is_past {
+        ops::statistics_intervals()
     } else {
-        "/v1/figures"
+        ops::statistics_live()
     };
-    let mut items: Vec<Value> = session.client.get(&format!("{path}?{query}"))?;
+    let mut items = session.client.call(request.params(&query).json_items())?;
     let figure = asked.outcome.as_ref().map(|_| "outcomes");
     if let Some(figure) = asked.calls.as_deref().or(figure) {
         return calls(session, subject, (figure, asked.outcome.as_ref()), &items);
@@ -226,12 +217,13 @@ fn channels(
         ("agent_channel", &shape::AGENT_CHANNEL)
     };
     let times = asked.times(jiff::Timestamp::now());
-    let path = if times.is_some() {
-        "/v1/figures/intervals"
+    let request = if times.is_some() {
+        ops::statistics_intervals()
     } else {
-        "/v1/figures"
+        ops::statistics_live()
     };
-    let query = format!("of={of}{}", times.unwrap_or_default());
+    let mut query = vec![("of", Some(of.to_owned()))];
+    query.extend(times.into_iter().flatten());
     if let Some(file) = &asked.file {
         if let Some(name) = channel.or(subject.name) {
             return Err(Failure::Usage {
@@ -241,14 +233,11 @@ fn channels(
         }
         return write(session, &query, file);
     }
-    let mut items: Vec<Value> = session.client.get(&format!("{path}?{query}"))?;
+    let mut items = session.client.call(request.params(&query).json_items())?;
     // The node resolves prefixes and agents' names.
     let resolve = |name| {
-        session.client.get::<Value>(&format!(
-            "/v1/figures?of={}&name={}",
-            subject.of,
-            segment(name)
-        ))
+        let request = ops::statistics_live().param("of", subject.of);
+        session.client.call(request.param("name", name))
     };
     let resolved = subject.name.map(resolve).transpose()?;
     items.retain(|one| {
@@ -259,7 +248,7 @@ fn channels(
         channel.is_none_or(|channel| channel == own)
             && resolved
                 .as_ref()
-                .is_none_or(|found| found[0]["name"] == owner)
+                .is_none_or(|found| found.first().is_some_and(|one| one.name == owner))
     });
     session.localise(shape, &mut items);
     if asked.outcomes && session.output != Output::Json {
@@ -434,7 +423,11 @@ fn calls(
     cdr::list(session, &wanted)
 }
 
-fn write(session: &Session, query: &str, file: &Path) -> Result<Exit, Failure> {
+fn write(
+    session: &Session,
+    query: &[(&str, Option<String>)],
+    file: &Path,
+) -> Result<Exit, Failure> {
     let ending = file.extension().unwrap_or_default();
     let mut formats = ["xlsx", "csv"].into_iter();
     let format = formats.find(|format| ending.eq_ignore_ascii_case(format));
@@ -442,8 +435,10 @@ fn write(session: &Session, query: &str, file: &Path) -> Result<Exit, Failure> {
         what: format!("unsupported file type {}", file.display()),
         next: "use .xlsx or .csv".to_owned(),
     })?;
-    let path = format!("/v1/figures/file?{query}&format={format}");
-    recording::write_sound(session, &path, file)
+    let request = ops::statistics_export()
+        .params(query)
+        .param("format", format);
+    recording::write_sound(session, request.target(), file)
 }
 
 #[cfg(test)]
@@ -481,7 +476,14 @@ mod tests {
             let words = std::iter::once("figures").chain(line.split_whitespace());
             let parsed = Line::try_parse_from(words);
             let asked = parsed.map_err(|why| why.to_string()).expect(line).figures;
-            assert_eq!(asked.times(now).as_deref(), wanted, "{line}");
+            let base = ops::statistics_intervals().param("of", "queue");
+            let query = asked.times(now).map(|times| {
+                base.clone()
+                    .params(&times)
+                    .target()
+                    .replace(base.target(), "")
+            });
+            assert_eq!(query.as_deref(), wanted, "{line}");
         }
     }
 

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use crate::cli::crm::customer::with_query;
+use strowger_api::ops;
+
 use crate::cli::listing::{self, AnyList};
 use crate::cli::{Session, recording};
 use crate::error::{Exit, Failure};
@@ -43,7 +44,9 @@ pub struct HtmlArgs {
 /// Runs a report subcommand.
 pub fn run(session: &Session, verb: ReportVerb) -> Result<Exit, Failure> {
     match verb {
-        ReportVerb::List(list) => listing::any(session, ("/v1/reports", &shape::REPORT), &list),
+        ReportVerb::List(list) => {
+            listing::any(session, (ops::report_list(), &shape::REPORT), &list)
+        }
         ReportVerb::Html(args) => {
             let query = [
                 ("period", Some(args.period)),
@@ -52,7 +55,11 @@ pub fn run(session: &Session, verb: ReportVerb) -> Result<Exit, Failure> {
                 ("client", args.client),
                 ("language", args.language),
             ];
-            recording::write_sound(session, &with_query("/v1/reports/html", &query), &args.file)
+            recording::write_sound(
+                session,
+                ops::report_html().params(&query).target(),
+                &args.file,
+            )
         }
     }
 }

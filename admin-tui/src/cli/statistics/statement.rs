@@ -5,12 +5,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use serde_json::{Value, json};
-use strowger_api::{Statement, StatementCharge, StatementFigure};
+use strowger_api::{Statement, StatementCharge, StatementFigure, ops};
 
 use crate::cli::call::cdr::{self, ListArgs, Selection};
 use crate::cli::listing::Order;
 use crate::cli::{Session, recording};
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::{limits, text};
@@ -69,18 +68,13 @@ pub fn run(session: &Session, verb: &StatementVerb) -> Result<Exit, Failure> {
     }
 }
 
-fn path(client: &str, month: &str) -> String {
-    let (client, month) = (segment(client), segment(month));
-    format!("/v1/clients/{client}/statements/{month}")
-}
-
 fn show(session: &Session, asked: &ShowArgs) -> Result<Exit, Failure> {
-    let path = path(&asked.client, &asked.month);
+    let request = ops::statement_show(&asked.client, &asked.month);
     if session.output == Output::Json {
-        let statement: Value = session.client.get(&path)?;
+        let statement = session.client.call(request.json())?;
         return session.print(&render::json(&statement));
     }
-    let statement: Statement = session.client.get(&path)?;
+    let statement = session.client.call(request)?;
     if session.output == Output::Csv {
         let lines = lines(&statement);
         return session.print(&render::list(Output::Csv, &shape::STATEMENT, &lines));
@@ -111,12 +105,11 @@ fn calls(session: &Session, asked: &ShowArgs) -> Result<Exit, Failure> {
 
 fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
     let format = format_of(&asked.file)?;
-    let path = path(&asked.client, &asked.month);
-    let mut path = format!("{path}/file?format={format}&costs={}", asked.costs);
-    if let Some(language) = &asked.language {
-        path.push_str(&format!("&language={}", segment(language)));
-    }
-    recording::write_sound(session, &path, &asked.file)
+    let request = ops::statement_export(&asked.client, &asked.month)
+        .param("format", format)
+        .param("costs", asked.costs)
+        .params(&[("language", asked.language.clone())]);
+    recording::write_sound(session, request.target(), &asked.file)
 }
 
 fn format_of(file: &Path) -> Result<&'static str, Failure> {

@@ -1,13 +1,13 @@
 //! `strowger target …` and `strowger canary …`.
 
 use clap::Subcommand;
-use serde_json::{Value, json};
+use serde_json::Value;
+use strowger_api::ops;
 
 use super::Session;
 use super::call::cdr::{self, ListArgs, Selection};
 use super::listing::{self, AnyList, Order};
 use super::site::edit;
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
@@ -86,8 +86,10 @@ pub struct CallsArgs {
 /// Runs `strowger target`.
 pub fn run(session: &Session, verb: TargetVerb) -> Result<Exit, Failure> {
     match verb {
-        TargetVerb::List(asked) => listing::any(session, ("/v1/targets", &shape::TARGET), &asked),
-        TargetVerb::Show { name } => session.show("/v1/targets", &name, &shape::TARGET),
+        TargetVerb::List(asked) => {
+            listing::any(session, (ops::target_list(), &shape::TARGET), &asked)
+        }
+        TargetVerb::Show { name } => session.show(ops::target_show(&name), &shape::TARGET),
         TargetVerb::History { name, period } => history(session, &name, &period),
         TargetVerb::Calls(asked) => calls(session, asked, |selection| &mut selection.target),
         TargetVerb::Edit(verb) => edit::run_in(session, "target", verb),
@@ -96,22 +98,17 @@ pub fn run(session: &Session, verb: TargetVerb) -> Result<Exit, Failure> {
 
 /// Runs `strowger canary`.
 pub fn canary(session: &Session, verb: CanaryVerb) -> Result<Exit, Failure> {
-    let path = |name: &str, action: &str| format!("/v1/canaries/{}{action}", segment(name));
     let mut canary: Value = match verb {
         CanaryVerb::List(asked) => {
-            return listing::any(session, ("/v1/canaries", &shape::CANARY), &asked);
+            return listing::any(session, (ops::canary_list(), &shape::CANARY), &asked);
         }
         CanaryVerb::Calls(asked) => {
             return calls(session, asked, |selection| &mut selection.canary);
         }
         CanaryVerb::Edit(verb) => return edit::run_in(session, "canary", verb),
-        CanaryVerb::Show { name } => session.client.get(&path(&name, ""))?,
-        CanaryVerb::Rollback { name } => {
-            session.client.post(&path(&name, "/rollback"), &json!({}))?
-        }
-        CanaryVerb::Restart { name } => {
-            session.client.post(&path(&name, "/restart"), &json!({}))?
-        }
+        CanaryVerb::Show { name } => session.client.call(ops::canary_show(&name).json())?,
+        CanaryVerb::Rollback { name } => session.client.call(ops::canary_rollback(&name).json())?,
+        CanaryVerb::Restart { name } => session.client.call(ops::canary_restart(&name).json())?,
     };
     let fields = canary
         .as_object_mut()
@@ -128,11 +125,11 @@ pub fn canary(session: &Session, verb: CanaryVerb) -> Result<Exit, Failure> {
 }
 
 fn history(session: &Session, name: &str, period: &str) -> Result<Exit, Failure> {
-    let mut days: Vec<Value> = session.client.get(&format!(
-        "/v1/targets/{}/days?period={}",
-        segment(name),
-        segment(period)
-    ))?;
+    let mut days = session.client.call(
+        ops::target_history(name)
+            .param("period", period)
+            .json_items(),
+    )?;
     for day in days.iter_mut().filter(|_| session.output != Output::Json) {
         let drivers = day["drivers"].as_object().into_iter().flatten();
         let drivers =

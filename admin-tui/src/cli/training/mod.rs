@@ -1,15 +1,11 @@
 //! `strowger training …`: training calls.
 
 use clap::{Args, Subcommand};
-use serde_json::Value;
-use strowger_api::NewTrainingCall;
+use strowger_api::{NewTrainingCall, ops};
 
 use super::Session;
-use super::crm::customer::with_query;
 use crate::error::{Exit, Failure};
-use crate::render::{self, shape};
-
-const CALLS: &str = "/v1/training/calls";
+use crate::render::shape;
 
 /// Verbs of training calls.
 #[derive(Debug, Subcommand)]
@@ -54,17 +50,23 @@ impl AgentPeriod {
 
 /// Runs a verb of training calls.
 pub fn run(session: &Session, verb: TrainingVerb) -> Result<Exit, Failure> {
-    let (path, shape, filter) = match verb {
+    let (request, shape, filter) = match verb {
         TrainingVerb::Call { agent, scenario } => {
             let call = session
                 .client
-                .post(CALLS, &NewTrainingCall { agent, scenario })?;
+                .send(ops::training_call(), &NewTrainingCall { agent, scenario })?;
             return session.one(&shape::TRAINING_STARTED, &call);
         }
-        TrainingVerb::List(filter) => (CALLS, &shape::TRAINING_CALL, filter),
-        TrainingVerb::Report(filter) => ("/v1/training/report", &shape::TRAINING_TOTALS, filter),
+        TrainingVerb::List(filter) => (
+            ops::training_list().json_items(),
+            &shape::TRAINING_CALL,
+            filter,
+        ),
+        TrainingVerb::Report(filter) => (
+            ops::training_report().json_items(),
+            &shape::TRAINING_TOTALS,
+            filter,
+        ),
     };
-    let mut rows: Vec<Value> = session.client.get(&with_query(path, &filter.query()))?;
-    session.localise(shape, &mut rows);
-    session.print(&render::list(session.output, shape, &rows))
+    session.list(request.params(&filter.query()), shape)
 }

@@ -2,12 +2,10 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
-use strowger_api::{Transcript, TranscriptPage, TranscriptSegment};
+use strowger_api::{Transcript, TranscriptSegment, ops};
 
-use super::crm::customer::with_query;
 use super::training::AgentPeriod;
 use super::{Session, listing};
-use crate::client::segment;
 use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{self, Output, shape};
@@ -57,14 +55,13 @@ pub struct Search {
 
 /// Runs a verb of transcripts.
 pub fn run(session: &Session, verb: TranscriptVerb) -> Result<Exit, Failure> {
-    let path = |id: &str| format!("/v1/recordings/{}/transcript", segment(id));
     match verb {
         TranscriptVerb::Show { id } => {
-            show(session, &session.client.get::<Transcript>(&path(&id))?)
+            show(session, &session.client.call(ops::transcript_show(&id))?)
         }
         TranscriptVerb::Search(wanted) => search(session, *wanted),
         TranscriptVerb::Request { id } => {
-            session.client.post(&path(&id), &json!({}))?;
+            session.client.call(ops::transcript_request(&id))?;
             session.print("queued\n")
         }
     }
@@ -135,7 +132,9 @@ fn search(session: &Session, search: Search) -> Result<Exit, Failure> {
             ("last", Some((wanted - rows.len()).to_string())),
             ("before", before),
         ]);
-        let page: TranscriptPage = session.client.get(&with_query("/v1/transcripts", &query))?;
+        let page = session
+            .client
+            .call(ops::transcript_search().params(&query))?;
         for transcript in page.transcripts {
             let mut row = json!(transcript);
             row["text"] = json!(transcript.segments.first().map(line).or(transcript.error));

@@ -1,7 +1,7 @@
 //! `strowger trunk …`: trunk status, traces, enabling and disabling.
 
 use clap::Subcommand;
-use strowger_api::Action;
+use strowger_api::{Action, ops};
 
 use super::Session;
 use super::listing::{self, AnyList};
@@ -43,10 +43,10 @@ pub enum TrunkVerb {
 /// Runs a verb of trunks.
 pub fn trunk(session: &Session, verb: TrunkVerb) -> Result<Exit, Failure> {
     match verb {
-        TrunkVerb::List(asked) => listing::any(session, ("/v1/trunks", &shape::TRUNK), &asked),
-        TrunkVerb::Show { name } => session.show("/v1/trunks", &name, &shape::TRUNK),
+        TrunkVerb::List(asked) => listing::any(session, (ops::trunk_list(), &shape::TRUNK), &asked),
+        TrunkVerb::Show { name } => session.show(ops::trunk_show(&name), &shape::TRUNK),
         TrunkVerb::Trace { name, form } => {
-            super::call::ladder::trace(session, "/v1/trunks", &name, &form)
+            super::call::ladder::show(session, ops::trunk_trace(&name), &form)
         }
         TrunkVerb::Off { name } => session.act(Action::TrunkUse {
             trunk: name,

@@ -3,13 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use serde_json::json;
-use strowger_api::ForwardMessage;
+use strowger_api::{ForwardMessage, ops};
 
 use super::Session;
 use super::listing::{self, AnyList};
 use super::recording::write_sound;
-use crate::client::{Verb, segment};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
@@ -52,35 +50,28 @@ pub enum MailboxVerb {
     },
 }
 
-fn path(id: &str, part: &str) -> String {
-    format!("/v1/messages/{}{part}", segment(id))
-}
-
 /// Runs a verb of mailboxes.
 pub fn run(session: &Session, verb: MailboxVerb) -> Result<Exit, Failure> {
     let client = &session.client;
     match verb {
         MailboxVerb::List(asked) => {
-            listing::any(session, ("/v1/mailboxes", &shape::MAILBOX), &asked)
+            listing::any(session, (ops::mailbox_list(), &shape::MAILBOX), &asked)
         }
-        MailboxVerb::Show { name } => session.list(
-            &format!("/v1/mailboxes/{}", segment(&name)),
-            &shape::MESSAGE,
-        ),
+        MailboxVerb::Show { name } => session.list(ops::mailbox_show(&name), &shape::MESSAGE),
         MailboxVerb::Play { id, at } => {
-            client.post(&path(&id, "/play"), &json!({ "at": at }))?;
+            client.send(ops::mailbox_play(&id), &ops::PlayAt { at })?;
             session.print("done\n")
         }
         MailboxVerb::Export { id, file } => {
             let file = file.unwrap_or_else(|| PathBuf::from(format!("{id}.wav")));
-            write_sound(session, &path(&id, "/sound"), &file)
+            write_sound(session, ops::mailbox_export(&id).target(), &file)
         }
         MailboxVerb::Forward { id, to } => {
-            client.post(&path(&id, "/forward"), &ForwardMessage { to })?;
+            client.send(ops::mailbox_forward(&id), &ForwardMessage { to })?;
             session.print("done\n")
         }
         MailboxVerb::Delete { id } => {
-            client.send(Verb::Delete, &path(&id, ""), None::<&()>)?;
+            client.call(ops::mailbox_delete(&id))?;
             session.print("done\n")
         }
     }

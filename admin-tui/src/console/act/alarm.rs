@@ -1,9 +1,8 @@
 //! Acknowledging an alarm.
 
-use serde_json::json;
+use strowger_api::ops;
 
 use super::{Deed, Order, Plan};
-use crate::client::segment;
 use crate::console::app::App;
 use crate::console::target::Target;
 use crate::console::views::unacknowledged;
@@ -15,10 +14,10 @@ impl App {
         let Some(alarm) = unacknowledged(&self.model, target) else {
             return Plan::No(words.say("no alarm to acknowledge here").to_owned());
         };
-        let code = segment(&alarm.code);
+        let code = ops::percent_encode(&alarm.code);
         Plan::Sure(Deed {
             what: words.fill("acknowledge alarm {code}", &[("code", code.as_str())]),
-            order: Order::Post(format!("/v1/alarms/{code}/acknowledge"), json!({})),
+            order: Order::call(ops::alarm_acknowledge(&alarm.code)),
             back: None,
         })
     }

@@ -4,11 +4,10 @@ use std::time::Instant;
 
 use crossterm::event::KeyCode;
 use serde_json::{Value, json};
-use strowger_api::{Agent, SiteObjects};
+use strowger_api::{Agent, SiteObjects, ops};
 
 use super::{Deed, Order, Plan, item};
-use crate::cli::{objects_path, setting_text};
-use crate::client::segment;
+use crate::cli::setting_text;
 use crate::console::app::{App, Effect, Mode};
 use crate::console::ask::{Freedom, Item, Question, Then};
 use crate::console::form::job::{Job, Outcome};
@@ -155,15 +154,11 @@ impl App {
                         "lend {who} to {queue} for one hour",
                         &[("who", &who), ("queue", &queue)],
                     ),
-                    order: Order::Post(
-                        "/v1/loans".to_owned(),
+                    order: Order::send(
+                        ops::queue_add_agent(),
                         json!({ "queue": queue, "agent": answer, "for_s": LOAN_S }),
                     ),
-                    back: Some(Order::Delete(format!(
-                        "/v1/loans/{}/{}",
-                        segment(&queue),
-                        segment(&answer)
-                    ))),
+                    back: Some(Order::call(ops::queue_remove_agent(&queue, &answer))),
                 })
             }
         }
@@ -195,12 +190,12 @@ impl App {
             }
             (Mode::Form(form), _) if code == REMOVE && form.object.is_some() => {
                 let form = form.clone();
-                let path = objects_path(form.layout.section, Some(&form.name()));
+                let request = ops::site_remove(form.layout.section, &form.name());
                 return self.follow(Plan::Sure(Deed {
                     what: self
                         .words()
                         .fill("remove {object}", &[("object", &self.form_title(&form))]),
-                    order: Order::Delete(format!("{path}?base={}", form.version)),
+                    order: Order::call(request.param("base", form.version)),
                     back: Some(rollback(form.version + 1)),
                 }));
             }
@@ -242,10 +237,7 @@ impl App {
                     what: self
                         .words()
                         .fill("save {object}", &[("object", &self.form_title(&form))]),
-                    order: Order::Post(
-                        "/v1/site/edits".to_owned(),
-                        json!({ "edits": [form.edit()] }),
-                    ),
+                    order: Order::send(ops::site_edit(), json!({ "edits": [form.edit()] })),
                     back: version.map(rollback),
                 };
                 self.notify(deed, Ok(()), now);
@@ -360,5 +352,5 @@ fn ask(text: String, choice: Choice, items: Vec<Item>) -> Plan {
 
 /// Reverts `version`, unless a later change would be lost with it.
 fn rollback(version: u64) -> Order {
-    Order::Post("/v1/site/rollback".to_owned(), json!({ "base": version }))
+    Order::send(ops::site_rollback(), json!({ "base": version }))
 }

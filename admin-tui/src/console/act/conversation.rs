@@ -1,10 +1,9 @@
 //! Transferring and closing conversations, and resolving problem messages.
 
 use serde_json::json;
-use strowger_api::ConversationCommand;
+use strowger_api::{ConversationCommand, ops};
 
 use super::{Deed, Order, Plan, item};
-use crate::client::segment;
 use crate::console::app::App;
 use crate::console::ask::{Freedom, Question, Then};
 use crate::console::keys::Verb;
@@ -16,10 +15,7 @@ use crate::text;
 fn deed(what: &str, id: &str, command: &ConversationCommand) -> Deed {
     Deed {
         what: text::clean(what).into_owned(),
-        order: Order::Post(
-            format!("/v1/interactions/{}/commands", segment(id)),
-            json!(command),
-        ),
+        order: Order::send(ops::interaction_command(id), json!(command)),
         back: None,
     }
 }

@@ -2,9 +2,9 @@
 
 use crossterm::event::KeyCode;
 use serde_json::json;
+use strowger_api::ops;
 
 use super::{Deed, Order, Plan};
-use crate::client::segment;
 use crate::console::app::{App, Effect, Mode, Notice};
 use crate::console::ask::{Freedom, Question, Then};
 use crate::console::target::{Kind, Target};
@@ -32,7 +32,7 @@ impl App {
             .fill("add {call} to the review list", &[("call", who.as_str())]);
         Plan::Now(Deed {
             what: text::clean(&what).into_owned(),
-            order: Order::Post("/v1/reviews".to_owned(), json!({ "contact": call.id })),
+            order: Order::send(ops::review_add(), json!({ "contact": call.id })),
             back: None,
         })
     }
@@ -88,11 +88,10 @@ impl App {
             "score {call}: {mark}",
             &[("mark", shown.as_str()), ("call", who.as_str())],
         );
-        let path = format!("/v1/recordings/{}/review", segment(call));
         let review = json!({ "mark": mark, "text": sentence.trim() });
         Plan::Now(Deed {
             what: text::clean(&what).into_owned(),
-            order: Order::Put(path, review),
+            order: Order::send(ops::recording_mark(call), review),
             back: None,
         })
     }

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use strowger_api::Case;
+use strowger_api::{Case, ops};
 
 use super::{Deed, Order, Plan, item};
-use crate::client::segment;
 use crate::console::app::App;
 use crate::console::ask::{Freedom, Item, Question, Service, Then};
 use crate::console::keys::Verb;
@@ -22,9 +21,8 @@ fn request(what: &str, order: Order, back: Option<Order>) -> Deed {
 
 /// The deed that changes a case.
 fn change(what: &str, id: &str, wish: Value, back: Option<Value>) -> Deed {
-    let path = format!("/v1/cases/{}", segment(id));
-    let back = back.map(|wish| Order::Patch(path.clone(), wish));
-    request(what, Order::Patch(path, wish), back)
+    let back = back.map(|wish| Order::send(ops::case_edit(id), wish));
+    request(what, Order::send(ops::case_edit(id), wish), back)
 }
 
 impl App {
@@ -260,8 +258,7 @@ impl App {
         let who = thing_name(&self.model, &Target::new(Kind::Task, id));
         let values = [("who", who.as_str()), ("to", answer)];
         let what = self.words().fill("schedule call to {who}: {to}", &values);
-        let edit =
-            |due: &str| Order::Patch(format!("/v1/tasks/{}", segment(id)), json!({"due": due}));
+        let edit = |due: &str| Order::send(ops::task_edit(id), json!({"due": due}));
         // A time that has passed cannot be set again.
         let before = self.model.find_task(id).map(|task| &task.due_at);
         let back = before.filter(|due| self.model.is_ahead(due));
@@ -302,7 +299,7 @@ impl App {
                     "why": why})
             }
         };
-        let order = Order::Post("/v1/tasks".to_owned(), wish);
+        let order = Order::send(ops::task_add(), wish);
         Plan::Now(request(&what, order, None))
     }
 
@@ -310,19 +307,17 @@ impl App {
     pub(super) fn plan_for_campaign(&self, verb: Verb, target: &Target) -> Plan {
         let words = self.words();
         let who = thing_name(&self.model, target);
-        let turn = |word: &str| {
-            let path = format!("/v1/campaigns/{}/{word}", segment(&target.id));
-            Order::Post(path, json!({}))
-        };
+        let pause = Order::call(ops::campaign_pause(&target.id));
+        let resume = Order::call(ops::campaign_resume(&target.id));
         let with = |text: &str| words.fill(text, &[("campaign", who.as_str())]);
         match verb {
             Verb::Halt => {
                 let what = with("pause campaign {campaign}");
-                Plan::Now(request(&what, turn("pause"), Some(turn("resume"))))
+                Plan::Now(request(&what, pause, Some(resume)))
             }
             Verb::Resume => {
                 let what = with("resume campaign {campaign}");
-                Plan::Now(request(&what, turn("resume"), Some(turn("pause"))))
+                Plan::Now(request(&what, resume, Some(pause)))
             }
             Verb::DryRun => Plan::Show(Target::new(Kind::Trial, &target.id)),
             _ => self.no_plan(),
@@ -335,7 +330,10 @@ impl App {
         let what = self
             .words()
             .fill("remove {who} from the call list", &[("who", who.as_str())]);
-        let path = format!("/v1/tasks/{}", segment(&target.id));
-        Plan::Sure(request(&what, Order::Delete(path), None))
+        Plan::Sure(request(
+            &what,
+            Order::call(ops::task_drop(&target.id)),
+            None,
+        ))
     }
 }

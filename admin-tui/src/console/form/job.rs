@@ -1,13 +1,13 @@
 //! The requests behind the configuration forms.
 
 use serde_json::{Value, json};
-use strowger_api::{Agent, SiteKeyInfo, SiteObjects};
+use strowger_api::{Agent, SiteKeyInfo, SiteObjects, ops};
 use tokio::sync::mpsc::Sender;
 
 use super::Form;
 use super::layout::{LOGIN, Layout, SCHEDULE};
-use crate::cli::{edit_request, objects_path};
-use crate::client::{Client, segment};
+use crate::cli::{edit_request, objects_request};
+use crate::client::Client;
 use crate::console::app::Msg;
 use crate::error::Failure;
 use crate::limits;
@@ -58,13 +58,13 @@ fn run(client: &Client, job: Job) -> Result<Outcome, Failure> {
     match job {
         Job::List(layout) => Ok(Outcome::Listed(
             layout,
-            client.get(&objects_path(layout.section, None))?,
+            client.call(objects_request(layout.section, None))?,
         )),
         Job::Open(layout, name) => {
             let mut loaded: SiteObjects =
-                client.get(&objects_path(layout.section, name.as_deref()))?;
+                client.call(objects_request(layout.section, name.as_deref()))?;
             if layout.section == "holiday" && name.is_none() {
-                let hours: SiteObjects = client.get(&objects_path("hours", None))?;
+                let hours: SiteObjects = client.call(objects_request("hours", None))?;
                 loaded.keys.push(SiteKeyInfo {
                     name: SCHEDULE.to_owned(),
                     choices: hours
@@ -80,15 +80,15 @@ fn run(client: &Client, job: Job) -> Result<Outcome, Failure> {
                 layout, &loaded, object,
             ))))
         }
-        Job::Lend(queue) => Ok(Outcome::Candidates(queue, client.get("/v1/agents")?)),
+        Job::Lend(queue) => Ok(Outcome::Candidates(queue, client.call(ops::agent_list())?)),
         Job::Save(form) => save(client, &form),
         Job::Invite(agent) => {
-            let users: Vec<Value> = client.get("/v1/users")?;
-            let user = users.iter().find(|user| user["agent"] == agent.as_str());
-            let link = match user.and_then(|user| user["name"].as_str()) {
-                Some(name) => {
-                    link(&client.post(&format!("/v1/users/{}/reset", segment(name)), &json!({}))?)
-                }
+            let users = client.call(ops::user_list())?;
+            let user = users
+                .iter()
+                .find(|user| user.agent.as_ref() == Some(&agent));
+            let link = match user {
+                Some(user) => client.call(ops::user_reset(&user.name))?.link,
                 None => invite(client, &agent, "")?,
             };
             Ok(Outcome::Invited(link))
@@ -101,13 +101,13 @@ fn save(client: &Client, form: &Form) -> Result<Outcome, Failure> {
     if let Some(object) = &form.object {
         // Changes to other objects since the form was opened are no conflict.
         let latest: SiteObjects =
-            client.get(&objects_path(form.layout.section, Some(&object.name)))?;
+            client.call(objects_request(form.layout.section, Some(&object.name)))?;
         if latest.objects.first() != Some(object) {
             return Ok(Outcome::Conflict(latest));
         }
         request.base = Some(latest.version);
     }
-    let change = client.post("/v1/site/edits", &request)?;
+    let change = client.send(ops::site_edit().json(), &request)?;
     let is_hired = form.object.is_none() && form.layout.section == "agent";
     Ok(Outcome::Saved(
         change,
@@ -117,12 +117,7 @@ fn save(client: &Client, form: &Form) -> Result<Outcome, Failure> {
 
 fn invite(client: &Client, agent: &str, login: &str) -> Result<String, Failure> {
     let name = if login.is_empty() { agent } else { login };
-    Ok(link(&client.post(
-        "/v1/users",
-        &json!({ "name": name, "role": "agent", "agent": agent }),
-    )?))
-}
-
-fn link(invitation: &Value) -> String {
-    invitation["link"].as_str().unwrap_or_default().to_owned()
+    let user = json!({ "name": name, "role": "agent", "agent": agent });
+    let invitation: strowger_api::UserInvitation = client.send(ops::user_add().cast(), &user)?;
+    Ok(invitation.link)
 }

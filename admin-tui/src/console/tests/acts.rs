@@ -252,12 +252,18 @@ fn messages_are_heard_handed_on_and_deleted() {
     let play = json!({ "at": "1000" });
     let give = json!({ "to": "1002" });
     for (keys, order) in [
-        ("h1000\n", Order::Post(own("/v1/messages/rec_1/play"), play)),
+        (
+            "h1000\n",
+            Order::Request("POST", own("/v1/messages/rec_1/play"), play),
+        ),
         (
             "t100\n",
-            Order::Post(own("/v1/messages/rec_1/forward"), give),
+            Order::Request("POST", own("/v1/messages/rec_1/forward"), give),
         ),
-        ("xy", Order::Delete(own("/v1/messages/rec_1"))),
+        (
+            "xy",
+            Order::Request("DELETE", own("/v1/messages/rec_1"), json!({})),
+        ),
     ] {
         let mut desk = Desk::new();
         desk.keys("0\n↓");
@@ -270,8 +276,14 @@ fn messages_are_heard_handed_on_and_deleted() {
 fn greeting_of_an_owner_is_heard_and_deleted() {
     let play = json!({ "at": "1000" });
     for (keys, order) in [
-        ("h1000\n", Order::Post(own("/v1/messages/rec_9/play"), play)),
-        ("xy", Order::Delete(own("/v1/messages/rec_9"))),
+        (
+            "h1000\n",
+            Order::Request("POST", own("/v1/messages/rec_9/play"), play),
+        ),
+        (
+            "xy",
+            Order::Request("DELETE", own("/v1/messages/rec_9"), json!({})),
+        ),
     ] {
         let mut desk = Desk::new();
         desk.keys("0↓\n↓↓");
@@ -294,7 +306,7 @@ fn recording_of_a_call_gets_a_mark_and_a_sentence() {
     let effects = desk.keys("m4 Well explained\n");
     let review = json!({ "mark": 4, "text": "Well explained" });
     let path = own("/v1/recordings/call_70/review");
-    assert_eq!(desk.done(effects), Order::Put(path, review));
+    assert_eq!(desk.done(effects), Order::Request("PUT", path, review));
 }
 
 #[test]

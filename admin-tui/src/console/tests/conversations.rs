@@ -45,7 +45,7 @@ fn a_supervisor_sees_why_a_chat_waits_and_resolves_problems() {
         };
         assert_eq!(
             deed.order,
-            Order::Post(format!("/v1/interactions/{id}/commands"), command)
+            Order::Request("POST", format!("/v1/interactions/{id}/commands"), command)
         );
     }
 }

@@ -58,7 +58,11 @@ fn alarm_is_acknowledged_after_confirmation() {
     let effects = desk.keys("7Ky");
     assert_eq!(
         desk.done(effects),
-        Order::Post("/v1/alarms/SW0616/acknowledge".to_owned(), json!({}))
+        Order::Request(
+            "POST",
+            "/v1/alarms/SW0616/acknowledge".to_owned(),
+            json!({})
+        )
     );
     board.alarms[0].acknowledged_by = Some("sue".to_owned());
     desk.answer(Answer::Board(Box::new(board)));

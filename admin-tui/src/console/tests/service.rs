@@ -148,7 +148,7 @@ pub(super) fn answers() -> Vec<Answer> {
         Answer::Steps(Box::new(steps())),
         Answer::Versions(Told::new(&paths::versions(&customer), made(changed))),
         Answer::Belongings(Told::new(
-            &paths::belongings("c1"),
+            "c1",
             vec![Belongings {
                 kind: made(purchase),
                 records: made(bought),
@@ -188,12 +188,12 @@ fn recorded_talks_are_heard_marked_and_linked_from_their_list() {
     let path = "/v1/recordings/call_70/play".to_owned();
     assert_eq!(
         desk.done(effects),
-        Order::Post(path, json!({ "at": "1000" }))
+        Order::Request("POST", path, json!({ "at": "1000" }))
     );
     let effects = desk.keys("m5 Even better\n");
     let path = "/v1/recordings/call_70/review".to_owned();
     let review = json!({ "mark": 5, "text": "Even better" });
-    assert_eq!(desk.done(effects), Order::Put(path, review));
+    assert_eq!(desk.done(effects), Order::Request("PUT", path, review));
 }
 
 #[test]
@@ -270,8 +270,9 @@ fn everything_about_a_customer_can_be_opened() {
 
 /// Acts: keys, what the exchange is told, and what takes it back.
 fn changes() -> Vec<(&'static str, Order, Option<Order>)> {
-    let case = |wish: Value| Order::Patch("/v1/cases/case_1".to_owned(), wish);
-    let turn = |word: &str| Order::Post(format!("/v1/campaigns/check/{word}"), json!({}));
+    let case = |wish: Value| Order::Request("PATCH", "/v1/cases/case_1".to_owned(), wish);
+    let turn =
+        |word: &str| Order::Request("POST", format!("/v1/campaigns/check/{word}"), json!({}));
     let dial = Order::Command(Action::CallDial {
         extension: "1002".to_owned(),
         to: "+861062345761".to_owned(),
@@ -284,13 +285,17 @@ fn changes() -> Vec<(&'static str, Order, Option<Order>)> {
             wish["why"] = why;
             wish["number"] = Value::Null;
         }
-        Order::Post("/v1/tasks".to_owned(), wish)
+        Order::Request("POST", "/v1/tasks".to_owned(), wish)
     };
-    let drop = Order::Delete("/v1/tasks/task_2".to_owned());
-    let sooner = Order::Patch("/v1/tasks/task_2".to_owned(), json!({ "due": "now" }));
+    let drop = Order::Request("DELETE", "/v1/tasks/task_2".to_owned(), json!({}));
+    let sooner = Order::Request(
+        "PATCH",
+        "/v1/tasks/task_2".to_owned(),
+        json!({ "due": "now" }),
+    );
     let call = |at: Value| {
         let path = "/v1/cases/case_2".to_owned();
-        Order::Patch(path, json!({ "call_back": at }))
+        Order::Request("PATCH", path, json!({ "call_back": at }))
     };
     vec![
         ("Cc\n", dial, None),
@@ -470,7 +475,7 @@ fn time_that_was_promised_before_comes_back() {
     let effects = desk.keys("u");
     let back = json!({ "call_back": promised });
     let path = "/v1/cases/case_1".to_owned();
-    assert_eq!(desk.done(effects), Order::Patch(path, back));
+    assert_eq!(desk.done(effects), Order::Request("PATCH", path, back));
 }
 
 /// The paths of the requests among effects.

@@ -42,7 +42,7 @@ pub fn card(look: &Look<'_>, id: &str) -> Vec<Line> {
         lines.push(heading(look.say("Cases")));
         lines.extend(cases.iter().map(|case| case_line(look, case)));
     }
-    let belongings = look.model.belongings.at(&paths::belongings(id));
+    let belongings = look.model.belongings.at(id);
     lines.extend(belongings.into_iter().flatten().flat_map(records));
     lines.push(heading(look.say("Recent contacts")));
     let contacts = card.into_iter().flat_map(|card| &card.interactions);

@@ -1,6 +1,6 @@
 //! Operations for nodes, actors and cluster time.
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::*;
@@ -37,7 +37,7 @@ operations! {
 }
 
 /// Join token parameters.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Invite {
     /// Lifetime in seconds.
     pub ttl_s: u64,

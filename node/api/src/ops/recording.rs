@@ -1,6 +1,6 @@
 //! Operations for call recordings.
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::*;
@@ -72,7 +72,7 @@ pub struct AudioQuery {
 }
 
 /// The phone to play a recording on.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct PlayAt {
     /// Extension number.
     pub at: String,

@@ -1,6 +1,6 @@
 //! Operations for the site configuration.
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::JsonObject;
@@ -65,7 +65,7 @@ pub struct SiteQuery {
 }
 
 /// Rollback target.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Rollback {
     /// Version to restore. Defaults to the previous version.
     pub version: Option<u64>,

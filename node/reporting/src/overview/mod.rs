@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
-use strowger_api::Figures;
+use strowger_api::{Figures, ops};
 use strowger_core::clients::storage::read_storage;
 use strowger_core::ids::{ClientName, QueueName};
 use strowger_core::ivr::speech::Language;
@@ -290,7 +290,7 @@ impl<'c> Report<'c> {
         ];
         let link = |origin| {
             url(
-                &format!("{origin}/reports/calls"),
+                &format!("{origin}{}", ops::call_history_page()),
                 filters.iter().copied().chain(common),
             )
         };

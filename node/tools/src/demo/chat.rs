@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::json;
-use strowger_api::{Agent, Conversation};
+use strowger_api::{Agent, Conversation, ops};
 
 use super::clerk::Clerk;
 
@@ -19,7 +19,7 @@ pub(super) async fn answer(clerk: Clerk, simulated: Vec<String>) {
     loop {
         tokio::time::sleep(INTERVAL).await;
         let chats: Vec<Conversation> = clerk
-            .get("/v1/interactions?channel=chat")
+            .get(ops::interaction_list().param("channel", "chat").target())
             .await
             .unwrap_or_default();
         for chat in &chats {
@@ -35,16 +35,26 @@ pub(super) async fn answer(clerk: Clerk, simulated: Vec<String>) {
 }
 
 async fn work(clerk: &Clerk, chat: &Conversation, simulated: &[String]) {
-    let agents: Vec<Agent> = clerk.get("/v1/agents").await.unwrap_or_default();
+    let agents: Vec<Agent> = clerk
+        .get(ops::agent_list::OPERATION.path)
+        .await
+        .unwrap_or_default();
     let real = agents.iter().find(|agent| {
         !simulated.contains(&agent.id) && ["ready", "no_phone"].contains(&agent.state.as_str())
     });
-    let (resource, body) = match (chat.state.as_str(), real) {
-        ("offered", _) => ("commands", json!({"type": "accept"})),
-        ("active", _) if chat.customer_left => {
-            ("commands", json!({"type": "close", "outcome": "question"}))
-        }
-        ("active", Some(agent)) => ("commands", json!({"type": "transfer", "agent": agent.id})),
+    let (path, body) = match (chat.state.as_str(), real) {
+        ("offered", _) => (
+            ops::interaction_command(&chat.id).to_string(),
+            json!({"type": "accept"}),
+        ),
+        ("active", _) if chat.customer_left => (
+            ops::interaction_command(&chat.id).to_string(),
+            json!({"type": "close", "outcome": "question"}),
+        ),
+        ("active", Some(agent)) => (
+            ops::interaction_command(&chat.id).to_string(),
+            json!({"type": "transfer", "agent": agent.id}),
+        ),
         ("active", None) if chat.unanswered_at.is_some() => {
             let text = if chat.first_response_ms.is_none() {
                 GREETING
@@ -52,17 +62,11 @@ async fn work(clerk: &Clerk, chat: &Conversation, simulated: &[String]) {
                 REPLY
             };
             (
-                "messages",
+                ops::interaction_reply(&chat.id).to_string(),
                 json!({"id": format!("demo-{}-{}", chat.id, chat.messages), "text": text}),
             )
         }
         _ => return,
     };
-    clerk
-        .send(
-            "POST",
-            &format!("/v1/interactions/{}/{resource}", chat.id),
-            &body,
-        )
-        .await;
+    clerk.send("POST", &path, &body).await;
 }

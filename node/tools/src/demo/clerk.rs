@@ -10,7 +10,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use strowger_api::{Action, Case, CasePage, CaseWish, Command, Desk, DeskTask};
+use strowger_api::{Action, Case, CasePage, CaseWish, Command, Desk, DeskTask, ops};
 use tokio::time::sleep;
 
 use super::company::{ANNA, Company};
@@ -87,7 +87,9 @@ impl Clerk {
     pub(super) async fn write_up(&self, agent: &str) {
         for _ in 0..LOOKS {
             sleep(LOOK).await;
-            let desk: Option<Desk> = self.get(&format!("/v1/desk?agent={agent}")).await;
+            let desk: Option<Desk> = self
+                .get(ops::agent_desk().param("agent", agent).target())
+                .await;
             let is_over = |desk: &Desk| {
                 let call = desk.call.as_ref();
                 call.is_some_and(|call| call.state == "wrap_up")
@@ -206,13 +208,13 @@ impl Clerk {
                 }
                 open.retain(|case| case.customer.as_deref() != Some(ANNA));
                 for case in stale(open) {
-                    let path = format!("/v1/cases/{}", case.id);
+                    let path = ops::case_edit(&case.id).to_string();
                     let close = json!({"state": "closed", "note": "Resolved by e-mail"});
                     self.send("PATCH", &path, &close).await;
                 }
                 // The newest come first.
                 for case in closed.iter().skip(CLOSED_MAX) {
-                    let path = format!("/v1/cases/{}", case.id);
+                    let path = ops::case_delete(&case.id).to_string();
                     self.send("DELETE", &path, &json!({})).await;
                 }
             }
@@ -229,20 +231,24 @@ impl Clerk {
                 call_back: call_back.map(str::to_owned),
                 ..self.wish(kind, &customer, chance)
             };
-            self.send("POST", "/v1/cases", &wish).await;
+            self.send("POST", ops::case_open::OPERATION.path, &wish)
+                .await;
         }
     }
 
     /// Cases that are not closed, or others if the query says so; `None` without an answer.
     async fn cases(&self, query: &str) -> Option<Vec<Case>> {
-        let page: CasePage = self.get(&format!("/v1/cases?limit=1000{query}")).await?;
+        let page: CasePage = self
+            .get(&format!("{}?limit=1000{query}", ops::case_list()))
+            .await?;
         Some(page.cases)
     }
 
     async fn act(&self, action: Action) {
         let id = format!("demo-{:x}", rand::random::<u64>());
         let command = Command { id, action };
-        self.send("POST", "/v1/commands", &command).await;
+        self.send("POST", ops::command::OPERATION.path, &command)
+            .await;
     }
 
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Option<T> {

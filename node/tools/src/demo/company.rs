@@ -9,12 +9,11 @@ use std::collections::BTreeMap;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
-use rand::RngExt;
-use rand::SeedableRng;
 use rand::rngs::SmallRng;
+use rand::{RngExt, SeedableRng};
 use serde::Serialize;
 use strowger_api::{
-    CustomerImport, CustomerLine, CustomerUpload, Record, RecordLine, RecordUpload,
+    CustomerImport, CustomerLine, CustomerUpload, Record, RecordLine, RecordUpload, ops,
 };
 
 use super::http::{Api, AskError};
@@ -365,7 +364,9 @@ impl Company {
 
 /// True for an exchange with the sample site that has not got everything yet: the repairs come last.
 pub(super) async fn is_missing(api: &Api) -> bool {
-    let repairs = api.get::<Vec<Record>>("/v1/records/repair?limit=1").await;
+    let repairs = api
+        .get::<Vec<Record>>(ops::record_list("repair").param("limit", 1).target())
+        .await;
     // If nobody knows, the customers stay as people have changed them.
     repairs.is_ok_and(|repairs| repairs.is_empty())
 }
@@ -388,7 +389,7 @@ pub(super) async fn move_in(api: &Api) -> Result<(), AskError> {
         rows,
         ..CustomerUpload::default()
     };
-    send(api, "/v1/customers/import", &upload).await?;
+    send(api, ops::customer_import::OPERATION.path, &upload).await?;
     for (kind, mut rows) in company.records() {
         for (line, row) in (1..).zip(&mut rows) {
             row.line = line;
@@ -400,7 +401,7 @@ pub(super) async fn move_in(api: &Api) -> Result<(), AskError> {
             rows,
             ..RecordUpload::default()
         };
-        send(api, &format!("/v1/records/{kind}/import"), &upload).await?;
+        send(api, ops::record_import(kind).target(), &upload).await?;
     }
     Ok(())
 }

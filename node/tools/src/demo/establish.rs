@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use strowger_api::{Invitation, Node};
+use strowger_api::{Invitation, Node, ops};
 use strowger_cluster::identity::{self, Identity};
 use strowger_cluster::{IdentityError, JoinError};
 use strowger_platform::bootstrap;
@@ -107,11 +107,15 @@ impl Exchange {
     /// The first thing that is not ready yet; `None` when all is.
     async fn missing(&self, sip: &[SocketAddr]) -> Option<String> {
         for (number, api) in (1u8..).zip(&self.apis) {
-            if !api.says_yes("/health/ready").await {
+            if !api.says_yes(ops::health_ready::OPERATION.path).await {
                 return Some(format!("node {number} is not ready"));
             }
         }
-        let rows = match self.first().get::<Vec<Node>>("/v1/nodes").await {
+        let rows = match self
+            .first()
+            .get::<Vec<Node>>(ops::node_list::OPERATION.path)
+            .await
+        {
             Ok(rows) => rows,
             Err(error) => return Some(error.to_string()),
         };
@@ -130,7 +134,11 @@ impl Exchange {
     async fn agree(&self, folder: &Folder, nodes: &mut Nodes) -> Result<(), Fault> {
         let deadline = Instant::now() + limits::DEMO_START_TIMEOUT;
         loop {
-            let waiting_for = match self.first().get::<Vec<Node>>("/v1/nodes").await {
+            let waiting_for = match self
+                .first()
+                .get::<Vec<Node>>(ops::node_list::OPERATION.path)
+                .await
+            {
                 Ok(rows) if rows.iter().filter(|row| votes(row)).count() >= self.apis.len() => {
                     return Ok(());
                 }
@@ -153,7 +161,11 @@ impl Exchange {
         loop {
             let asked = self
                 .first()
-                .post::<Invitation>("/v1/nodes/invite", &body, limits::REQUEST_TIMEOUT)
+                .post::<Invitation>(
+                    ops::node_invite::OPERATION.path,
+                    &body,
+                    limits::REQUEST_TIMEOUT,
+                )
                 .await;
             let waiting_for = match asked {
                 Ok(invitation) => return Ok(invitation.token),

@@ -11,6 +11,7 @@ use jiff::{Span, Timestamp, Zoned};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
+use strowger_api::ops;
 use strowger_core::demo::{SyntheticCall, SyntheticDay};
 use strowger_core::ids::{AgentId, CallId};
 use strowger_core::site::Site;
@@ -49,7 +50,10 @@ struct Shift {
 /// # Errors
 /// The cluster's refusal.
 pub(super) async fn load(api: &Api, site: &Site) -> Result<(), AskError> {
-    if api.says_yes(&format!("/v1/cdrs/{}", CallId(1))).await {
+    if api
+        .says_yes(ops::cdr_show(&CallId(1).to_string()).target())
+        .await
+    {
         return Ok(());
     }
     let now = Timestamp::now().to_zoned(TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC));
@@ -99,7 +103,7 @@ pub(super) async fn load(api: &Api, site: &Site) -> Result<(), AskError> {
         send(api, &body).await?;
     }
     api.post::<Value>(
-        "/v1/shifts",
+        ops::shift_import::OPERATION.path,
         &json!({ "shifts": roster(&now) }),
         REQUEST_TIMEOUT,
     )
@@ -112,7 +116,7 @@ async fn send(api: &Api, body: &Value) -> Result<(), AskError> {
     let mut retries = 0;
     loop {
         match api
-            .post::<Value>("/v1/demo/history", body, REQUEST_TIMEOUT)
+            .post::<Value>(ops::demo_history::OPERATION.path, body, REQUEST_TIMEOUT)
             .await
         {
             Err(AskError::Refused(409, _)) if retries > 0 => return Ok(()),

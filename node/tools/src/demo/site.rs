@@ -10,12 +10,11 @@ use std::path::{Component, Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use strowger_api::{Problem, SiteChange, SiteUpload};
+use strowger_api::{Problem, SiteChange, SiteUpload, ops};
 use strowger_core::ids::Extension;
 use strowger_core::site::{Script, Target};
 use strowger_platform::fault::{Exit, Fault, code};
-use strowger_site::read;
-use strowger_site::{SiteRead, files};
+use strowger_site::{SiteRead, files, read};
 
 use super::folder::{FILES, Folder, MARKER, write};
 use super::http::{Api, AskError};
@@ -125,7 +124,7 @@ impl DemoSite {
         };
         let patience = limits::REQUEST_TIMEOUT;
         let change: SiteChange = api
-            .post("/v1/site", &upload, patience)
+            .post(ops::site_apply::OPERATION.path, &upload, patience)
             .await
             .map_err(|error| self.refusal(error))?;
         let mut phones = folder.phones()?;

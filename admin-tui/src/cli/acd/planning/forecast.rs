@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use strowger_api::Forecast;
+use strowger_api::{Forecast, ops};
 use strowger_planning::forecast::{self, Holidays, Request};
 use strowger_planning::limits::HORIZON_DAYS_MAX;
 use strowger_planning::local_time;
@@ -13,7 +13,6 @@ use strowger_table::Locale;
 
 use super::{charts, print_list, print_notes, usage};
 use crate::cli::Session;
-use crate::cli::crm::customer::with_query;
 use crate::cli::table::{self, NotationArgs, TableArgs};
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
@@ -132,7 +131,7 @@ pub(in crate::cli) fn run(
             ("backtest", Some(args.backtest.to_string())),
         ];
         (
-            session()?.client.get(&with_query("/v1/forecast", &query))?,
+            session()?.client.call(ops::forecast().params(&query))?,
             args.queue.as_deref().unwrap_or("All queues").to_owned(),
         )
     };

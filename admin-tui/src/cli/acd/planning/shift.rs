@@ -4,18 +4,15 @@ use std::path::PathBuf;
 
 use jiff::tz::TimeZone;
 use serde_json::Value;
-use strowger_api::{Coverage, NewShift, ShiftImport};
+use strowger_api::ops::{self, Request};
+use strowger_api::{NewShift, ShiftImport};
 use strowger_planning::shifts;
 
 use super::{charts, print_list, print_notes, share};
 use crate::cli::Session;
-use crate::cli::crm::customer::with_query;
 use crate::cli::table::{self, NotationArgs, TableArgs};
-use crate::client::Verb;
 use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
-
-const PATH: &str = "/v1/shifts";
 
 /// Shift subcommands.
 #[derive(Debug, clap::Subcommand)]
@@ -65,15 +62,12 @@ pub struct Selection {
 }
 
 impl Selection {
-    fn at(self, path: &str) -> String {
-        with_query(
-            path,
-            &[
-                ("period", self.period),
-                ("queue", self.queue),
-                ("agent", self.agent),
-            ],
-        )
+    fn filter<R>(self, request: Request<R>) -> Request<R> {
+        request.params(&[
+            ("period", self.period),
+            ("queue", self.queue),
+            ("agent", self.agent),
+        ])
     }
 }
 
@@ -81,14 +75,14 @@ impl Selection {
 pub(in crate::cli) fn run(session: &Session, verb: ShiftVerb) -> Result<Exit, Failure> {
     match verb {
         ShiftVerb::Import { table, notation } => import(session, &table, &notation),
-        ShiftVerb::List(selection) => session.list(&selection.at(PATH), &shape::SHIFT),
+        ShiftVerb::List(selection) => {
+            session.list(selection.filter(ops::shift_list()), &shape::SHIFT)
+        }
         ShiftVerb::Adherence(selection) => {
-            session.list(&selection.at("/v1/shifts/adherence"), &shape::ADHERENCE)
+            session.list(selection.filter(ops::shift_adherence()), &shape::ADHERENCE)
         }
         ShiftVerb::Remove(selection) => {
-            let removed = session
-                .client
-                .send(Verb::Delete, &selection.at(PATH), None::<&()>)?;
+            let removed = session.client.call(selection.filter(ops::shift_remove()))?;
             session.one(&shape::SHIFTS_REMOVED, &removed)
         }
         ShiftVerb::Coverage {
@@ -102,9 +96,7 @@ pub(in crate::cli) fn run(session: &Session, verb: ShiftVerb) -> Result<Exit, Fa
                 ("queue", queue),
                 ("shrinkage", shrinkage.map(|share| share.to_string())),
             ];
-            let mut coverage: Coverage = session
-                .client
-                .get(&with_query("/v1/shifts/coverage", &query))?;
+            let mut coverage = session.client.call(ops::shift_coverage().params(&query))?;
             if let Some(file) = chart {
                 charts::coverage(&file, &period, &coverage)?;
             }
@@ -134,7 +126,7 @@ fn import(session: &Session, args: &TableArgs, notation: &NotationArgs) -> Resul
     });
     let summary: Value = table::send(
         session,
-        PATH,
+        &ops::shift_import().json(),
         &ShiftImport {
             shifts: shifts.collect(),
             dry_run: args.dry_run,

@@ -1,6 +1,6 @@
 //! The check of e-mail, SMS and messenger connectors.
 
-use strowger_api::{Actor, Alarm};
+use strowger_api::{Actor, Alarm, ops};
 
 use super::{Check, Failure, Outcome, Session, check};
 
@@ -8,7 +8,7 @@ const NAME: &str = "connectors";
 
 /// `None` if there are no connectors, or the token may not list actors.
 pub(super) fn run(session: &Session, alarms: &[Alarm]) -> Result<Option<Check>, Failure> {
-    let mut actors: Vec<Actor> = match session.client.get("/v1/actors") {
+    let mut actors: Vec<Actor> = match session.client.call(ops::actor_list()) {
         // Versions without this route have no connectors either.
         Err(Failure::Answered {
             status: Some(403 | 404),
