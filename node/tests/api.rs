@@ -21,6 +21,7 @@ mod rights;
 mod say;
 mod segments;
 mod supervision;
+mod typescript;
 mod webhooks;
 
 use std::collections::BTreeMap;

@@ -1,0 +1,749 @@
+// Generated from /v1/openapi.json. Regenerate with: STROWGER_RECORD=1 make test ONLY=typescript
+
+export type AgentInbox = {
+  accounts: Array<string>;
+  away: boolean;
+  capacity: Record<string, number>;
+  interactions: Array<Conversation>;
+  version: string;
+};
+
+export type AnsweredOffer = {
+  at: string;
+  result: string;
+  segment: string;
+};
+
+export type CalibrationResult = {
+  deviations_permille: Record<string, number>;
+  disagreements: Array<string>;
+  median_permille: number;
+  spread_permille: number;
+};
+
+export type Case = {
+  by: string | null;
+  call_back_at: string | null;
+  call_back_to: string | null;
+  call_possible_at: string | null;
+  calls: Array<string>;
+  client: string | null;
+  closed_at: string | null;
+  customer: string | null;
+  due_at: string | null;
+  fields: Record<string, string>;
+  id: string;
+  kind: string;
+  name: string | null;
+  notes: Array<CaseNote>;
+  number: string | null;
+  opened_at: string;
+  overdue: boolean;
+  owner: string | null;
+  queue: string | null;
+  reopened: number;
+  state: string;
+  step: string | null;
+  step_due_at: string | null;
+  subject: string;
+  title: string;
+  updated_at: string;
+  version: number;
+};
+
+export type CaseNote = {
+  at: string;
+  by: string | null;
+  text: string;
+};
+
+export type CaseWish = {
+  call: string | null;
+  call_back: string | null;
+  case: string | null;
+  client: string | null;
+  command: string | null;
+  customer: string | null;
+  due: string | null;
+  fields: Record<string, string | null>;
+  kind: string | null;
+  note: string | null;
+  number: string | null;
+  owner: string | null;
+  state: string | null;
+  step: string | null;
+  subject: string | null;
+  version: number | null;
+};
+
+export type ConfirmedField = {
+  at: string;
+  by: string;
+};
+
+export type Conversation = {
+  account: string;
+  address: string;
+  agent: string | null;
+  campaign: string | null;
+  case: string | null;
+  channel: string;
+  claimed: string | null;
+  client: string | null;
+  close_reason: string | null;
+  closed_at: string | null;
+  customer: string | null;
+  customer_left: boolean;
+  direction: string;
+  first_response_ms: number | null;
+  handle_ms: number;
+  id: string;
+  messages: number;
+  name: string;
+  note: string;
+  offer_ends_at: string | null;
+  outcome: string | null;
+  position: number | null;
+  queue: string;
+  revision: number;
+  score: number | null;
+  started_at: string;
+  state: string;
+  subject: string;
+  tier: string | null;
+  unanswered_at: string | null;
+  updated_at: string;
+  wait_ms: number;
+  waits_for: string | null;
+};
+
+export type ConversationMessage = {
+  at: string;
+  attachments: Array<MessageAttachment>;
+  author: string | null;
+  error: string | null;
+  headers: Record<string, string>;
+  html: string | null;
+  interaction: string;
+  sender: string;
+  seq: number;
+  status: string;
+  text: string;
+};
+
+export type Customer = {
+  by: string | null;
+  client: string | null;
+  confirmed: Record<string, ConfirmedField>;
+  created_at: string;
+  fetched_at: string | null;
+  fetched_from: string | null;
+  fields: Record<string, string>;
+  id: string;
+  last_agent: string | null;
+  last_contact_at: string | null;
+  name: string;
+  numbers: Array<string>;
+  owner: string | null;
+  tags: Array<string>;
+  tier: string | null;
+  tier_by_rule: string | null;
+  updated_at: string;
+  version: number;
+};
+
+export type CustomerOffer = {
+  script: string | null;
+  segment: string;
+  text: string;
+};
+
+export type CustomerStanding = {
+  answered: AnsweredOffer | null;
+  effective: boolean;
+  missing: Array<MissingField>;
+  offer: CustomerOffer | null;
+  segments: Array<SegmentName>;
+  tier: string | null;
+  unconfirmed: Array<MissingField>;
+  values: Array<GivenValue>;
+};
+
+export type Desk = {
+  agent: string;
+  agent_names: Record<string, string>;
+  at: string;
+  call: DeskCall | null;
+  can: Array<string>;
+  card: DeskCard | null;
+  case_kinds: Array<Kind>;
+  cases: Array<Case>;
+  draft: DeskDraft | null;
+  extension: string | null;
+  help: DeskHelp | null;
+  last_caller: DeskParty | null;
+  leads: Array<DueLead>;
+  messages: Array<DeskMessage>;
+  name: string;
+  new_voicemail: number;
+  no_new_calls: boolean;
+  outcomes: DeskOutcomes;
+  pauses: Array<string>;
+  pending: string | null;
+  pop: string | null;
+  queues: Array<DeskQueue>;
+  reason: string | null;
+  reviews: Array<Recording>;
+  script: DeskScript | null;
+  secrets: Array<DeskSecret>;
+  since_at: string;
+  state: string;
+  tasks: DeskTasks;
+  timezone: string;
+  today: DeskToday;
+  unanswered: DeskUnanswered | null;
+  unread_reviews: number | null;
+  wrap_up: DeskWrapUp | null;
+};
+
+export type DeskCall = {
+  call_data: Record<string, string>;
+  cases: Array<Case>;
+  city: string | null;
+  client: DeskClient | null;
+  conference: Array<DeskParticipant>;
+  consult: DeskConsult | null;
+  direction: string;
+  encrypted: boolean | null;
+  from: string;
+  id: string;
+  lead: DeskLead | null;
+  note: string | null;
+  notes: Array<GivenNote>;
+  offer: string | null;
+  outcome: string | null;
+  queue: string | null;
+  recording: string | null;
+  scripts: Array<GivenScript>;
+  secrets: Array<GivenSecret>;
+  since_at: string;
+  state: string;
+  to: string;
+  transferred_by: string | null;
+  waited_ms: number | null;
+  with: string | null;
+};
+
+export type DeskCampaign = {
+  calling: boolean;
+  left: number;
+  name: string;
+  title: string;
+};
+
+export type DeskCandidate = {
+  id: string;
+  name: string;
+  tier: string | null;
+};
+
+export type DeskCard = {
+  candidates: Array<DeskCandidate>;
+  cases: Array<Case>;
+  contacts: Array<DeskContact>;
+  customer: Customer | null;
+  owner: string | null;
+  records: Array<DeskRecord>;
+  standing: CustomerStanding;
+};
+
+export type DeskChoice = {
+  go: string;
+  label: string;
+};
+
+export type DeskClient = {
+  name: string;
+  title: string;
+};
+
+export type DeskConsult = {
+  answered: boolean;
+  incoming: boolean;
+  with: string;
+};
+
+export type DeskContact = {
+  agent: string | null;
+  at: string;
+  campaign: string | null;
+  channel: string;
+  disposition: string;
+  note: string | null;
+  outcome: string | null;
+  queue: string | null;
+  script: string | null;
+  talk_ms: number;
+  waited_ms: number | null;
+};
+
+export type DeskDestination = {
+  kind: string;
+  name: string;
+  presence: string | null;
+  ready: number | null;
+  to: string;
+  waiting: number | null;
+};
+
+export type DeskDirectory = {
+  entries: Array<DeskDestination>;
+  total: number;
+};
+
+export type DeskDraft = {
+  call: string;
+  case: CaseWish | null;
+  next: NextCall | null;
+};
+
+export type DeskField = {
+  link: string | null;
+  title: string;
+  value: string;
+};
+
+export type DeskHelp = {
+  at: string;
+  text: string;
+};
+
+export type DeskInteraction = {
+  agent_names: Record<string, string>;
+  card: DeskCard | null;
+  case: Case | null;
+  case_kinds: Array<Kind>;
+  client: DeskClient | null;
+  outcome_required: boolean;
+  outcomes: Array<string>;
+  pop: string | null;
+  targets: Array<DeskDestination>;
+};
+
+export type DeskLead = {
+  interest: string | null;
+  interests: Array<string>;
+  next: string | null;
+  note: string | null;
+  owner: string | null;
+  product: DeskProduct | null;
+};
+
+export type DeskMatch = {
+  id: string;
+  name: string;
+  numbers: Array<string>;
+  tier: string | null;
+};
+
+export type DeskMessage = {
+  at: string;
+  from: string;
+  text: string;
+};
+
+export type DeskOutcome = {
+  children: Array<DeskOutcome>;
+  name: string;
+  number: number | null;
+};
+
+export type DeskOutcomes = {
+  forced: boolean;
+  tree: Array<DeskOutcome>;
+};
+
+export type DeskParticipant = {
+  answered: boolean;
+  with: string | null;
+};
+
+export type DeskParty = {
+  name: string | null;
+  number: string;
+};
+
+export type DeskPastCall = {
+  at: string;
+  call: string;
+  kind: string;
+  name: string | null;
+  note: string | null;
+  number: string | null;
+  outcome: string | null;
+  queue: string | null;
+  talk_ms: number;
+};
+
+export type DeskPhone = {
+  domain: string;
+  ends_at: string;
+  extension: string;
+  ice_servers: Array<IceServer>;
+  lasts_ms: number;
+  login: string;
+  password: string;
+  servers: Array<string>;
+};
+
+export type DeskProduct = {
+  id: string;
+  name: string;
+};
+
+export type DeskQueue = {
+  conversations_waiting: number;
+  longest_wait_ms: number;
+  name: string;
+  title: string;
+  waiting: number;
+};
+
+export type DeskRecord = {
+  day: string;
+  fields: Array<DeskField>;
+  id: string;
+  kind: string;
+  title: string;
+};
+
+export type DeskScript = {
+  name: string;
+  steps: Array<DeskStep>;
+};
+
+export type DeskSecret = {
+  name: string;
+  title: string;
+};
+
+export type DeskStep = {
+  choices: Array<DeskChoice>;
+  id: string;
+  say: string;
+};
+
+export type DeskTask = {
+  again_at: string | null;
+  attempts: Array<TaskAttempt>;
+  campaign: string;
+  case: string | null;
+  consent: string;
+  id: string;
+  offer: string | null;
+  title: string;
+  why: string;
+};
+
+export type DeskTasks = {
+  callers_first: number;
+  campaigns: Array<DeskCampaign>;
+  task: DeskTask | null;
+};
+
+export type DeskToday = {
+  calls: number;
+  mean_talk_ms: number | null;
+  outbound: number;
+  talk_ms: number;
+};
+
+export type DeskUnanswered = {
+  at: string;
+  call: string;
+  why: string;
+};
+
+export type DeskWrapUp = {
+  awaits_outcome: boolean;
+  call: string;
+  ends_at: string;
+  note: string | null;
+  outcome: string | null;
+};
+
+export type DueLead = {
+  customer: string | null;
+  id: string;
+  interest: string | null;
+  name: string | null;
+  next: string;
+  note: string | null;
+  product: string | null;
+};
+
+export type Faq = {
+  answer: string;
+  client: string | null;
+  keywords: Array<string>;
+  opened: number;
+  question: string;
+};
+
+export type GivenNote = {
+  agent: string | null;
+  at: string;
+  by: string;
+  text: string;
+};
+
+export type GivenScript = {
+  agent: string | null;
+  answers: Array<string>;
+  at: string;
+  by: string;
+  script: string;
+};
+
+export type GivenSecret = {
+  agent: string | null;
+  at: string | null;
+  outcome: string;
+  secret: string;
+};
+
+export type GivenValue = {
+  name: string;
+  title: string;
+  value: string;
+};
+
+export type IceServer = {
+  credential: string;
+  urls: Array<string>;
+  username: string;
+};
+
+export type Kind = {
+  fields: Array<KindField>;
+  name: string;
+  title: string;
+};
+
+export type KindField = {
+  ask: string | null;
+  choices: Array<string>;
+  form: string;
+  key: boolean;
+  link: string | null;
+  name: string;
+  title: string;
+};
+
+export type Message = {
+  call: string;
+  customer: string | null;
+  from: string;
+  heard_at: string | null;
+  id: string;
+  left_at: string;
+  length_ms: number;
+  lost: boolean;
+  mailbox: string;
+  to: string;
+};
+
+export type MessageAttachment = {
+  bytes: number;
+  id: string;
+  media_type: string;
+  name: string;
+};
+
+export type MissingField = {
+  ask: string;
+  choices: Array<string>;
+  name: string;
+  title: string;
+  value: string | null;
+};
+
+export type NewConversationMessage = {
+  attachments: Array<string>;
+  id: string | null;
+  note: boolean;
+  text: string;
+};
+
+export type NewEvaluation = {
+  answers: Record<string, number | null>;
+  feedback: string;
+  revise: boolean;
+};
+
+export type NextCall = {
+  anybody: boolean;
+  at: string;
+  campaign: string | null;
+  why: string | null;
+};
+
+export type QualityContext = {
+  name: string;
+  role: string;
+  scorecards: Array<Scorecard>;
+  timezone: string;
+};
+
+export type QualityScores = {
+  critical_errors: number;
+  name: string;
+  passed_permille: number | null;
+  reviews: number;
+  score_permille: number | null;
+};
+
+export type Recording = {
+  agents: Array<string>;
+  answers: string | null;
+  archived_as: string | null;
+  began_at: string;
+  call: string;
+  copies: number | null;
+  cursor: string;
+  customer: string | null;
+  ended_at: string | null;
+  from: string;
+  gaps: Array<RecordingGap>;
+  held: boolean;
+  id: string;
+  length_ms: number | null;
+  lost: boolean;
+  name: string | null;
+  outcome: string | null;
+  queue: string | null;
+  review: RecordingReview | null;
+  to: string;
+  training: string | null;
+};
+
+export type RecordingGap = {
+  at_ms: number;
+  cause: string;
+  missing_ms: number;
+};
+
+export type RecordingReview = {
+  at: string;
+  by: string;
+  mark: number;
+  text: string;
+};
+
+export type ReviewComment = {
+  at: string;
+  at_ms: number | null;
+  by: string;
+  id: number;
+  message: number | null;
+  text: string;
+};
+
+export type ReviewDetail = ReviewSummary & {
+  calibration: CalibrationResult | null;
+  comments: Array<ReviewComment>;
+  evaluations: Array<ReviewEvaluation>;
+  form: Scorecard;
+  playable: boolean;
+  replies: Array<ReviewReply>;
+};
+
+export type ReviewEvaluation = {
+  answers: Record<string, number | null>;
+  at: string;
+  by: string;
+  critical: boolean;
+  feedback: string;
+  passed: boolean;
+  score_permille: number;
+};
+
+export type ReviewReply = {
+  at: string;
+  by: string;
+  kind: string;
+  text: string;
+};
+
+export type ReviewSummary = {
+  agent: string;
+  agent_name: string | null;
+  channel: string;
+  client: string | null;
+  contact: string;
+  critical: boolean;
+  duration_ms: number;
+  id: string;
+  opened_at: string;
+  origins: Array<string>;
+  passed: boolean | null;
+  queue: string | null;
+  reviewers: Array<string>;
+  score_permille: number | null;
+  scorecard: string;
+  scored_at: string | null;
+  started_at: string;
+  state: string;
+};
+
+export type Scorecard = {
+  client: string | null;
+  criteria: Array<ScorecardCriterion>;
+  name: string;
+  pass_percent: number;
+  title: string;
+};
+
+export type ScorecardCriterion = {
+  critical: boolean;
+  help: string;
+  name: string;
+  optional: boolean;
+  scale: number;
+  title: string;
+  weight: number;
+};
+
+export type SegmentName = {
+  name: string;
+  title: string;
+};
+
+export type TaskAttempt = {
+  agent: string;
+  at: string;
+  call: string;
+  disposition: string | null;
+  number: string;
+  outcome: string | null;
+  recording: string | null;
+};
+
+export type Transcript = {
+  agents: Array<string>;
+  began_at: string;
+  call: string;
+  error: string | null;
+  keywords: Array<string>;
+  queue: string | null;
+  recording: string;
+  segments: Array<TranscriptSegment>;
+  state: string;
+};
+
+export type TranscriptSegment = {
+  end_ms: number;
+  speaker: string;
+  start_ms: number;
+  text: string;
+};
