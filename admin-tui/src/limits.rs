@@ -34,6 +34,9 @@ pub const SELDOM_INTERVAL: Duration = Duration::from_secs(60);
 /// The console waits this long for such an answer. It shows other data meanwhile.
 pub const LONG_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// For an erasure preview, which reads every table with personal data.
+pub const FULL_SCAN_TIMEOUT: Duration = Duration::from_secs(3_600);
+
 /// Cases in a list of the console; with a filter, it looks among more.
 pub const CASES_SHOWN: usize = 200;
 

@@ -438,7 +438,10 @@ shapes! {
     ERASURE: ["ERASURE" "id", "REQUESTED" "asked_at", "BY" "by", "STATE" "state", "ERASED" "gone_at",
         "CONFIRMED" "confirmed_at"],
         csv ["id" "asked_at" "by" "state" "gone_at" "confirmed_at" "calls" "recordings" "messages"
-            "held" "nodes" "backups" "elsewhere"];
+            "held" "nodes" "backups" "elsewhere" "tables" "original_id"];
+    /// What an erasure would do to a table.
+    ERASED_TABLE: ["TABLE" "table", "DELETED" "deleted", "REDACTED" "redacted"],
+        csv ["table" "deleted" "redacted"];
     /// An import of customers.
     IMPORT: ["IMPORT" "id", "STATE" "state", "ROWS" "rows", "CREATED" "created",
         "UPDATED" "updated", "UNCHANGED" "unchanged", "REJECTED" "rejected",

@@ -137,7 +137,9 @@ pub use self::reviews::{
     QualityScores, ReviewComment, ReviewDetail, ReviewEvaluation, ReviewReply, ReviewSummary,
     Scorecard, ScorecardCriterion,
 };
-pub use self::rights::{Erasure, ErasureBackup, ErasureNode, ErasureWish};
+pub use self::rights::{
+    ErasedTable, Erasure, ErasureBackup, ErasureNode, ErasurePreview, ErasureWish,
+};
 pub use self::routes::{FlowTest, FlowTestStep, LookUpTest, RouteTest, RouteTrunk};
 pub use self::say::{SITE_SPOKEN, SayWish};
 pub use self::secrets::{DeskSecret, GivenSecret};

@@ -1,5 +1,7 @@
 //! Somebody outside wants to be forgotten.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -45,6 +47,36 @@ pub struct Erasure {
     /// Backups that still contain the person's data, oldest first.
     pub backups: Vec<ErasureBackup>,
     /// Locations that need manual erasure. Returned only in response to the erasure request.
+    pub elsewhere: Vec<String>,
+    /// The rows erased so far. Empty before feature level 3.
+    pub tables: Vec<ErasedTable>,
+    /// Its ID before a restore reapplied it.
+    pub original_id: Option<String>,
+}
+
+/// What an erasure does to one table.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct ErasedTable {
+    /// Its name, as on the retention page.
+    pub table: String,
+    /// Rows deleted.
+    pub deleted: u64,
+    /// Rows that remain without the person's data.
+    pub redacted: u64,
+}
+
+/// What an erasure would do now.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct ErasurePreview {
+    /// The rows that it would change.
+    pub tables: Vec<ErasedTable>,
+    /// The person's rows that would remain, by table: DNC and blocklist entries, and legal holds.
+    pub retained: BTreeMap<String, u64>,
+    /// Open items, which require `sure`.
+    pub open: Vec<String>,
+    /// Locations that need manual erasure.
     pub elsewhere: Vec<String>,
 }
 

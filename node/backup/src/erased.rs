@@ -8,8 +8,10 @@ use std::sync::Arc;
 use strowger_core::acd::callback::CallbackRow;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{CallRow, LegRole};
+use strowger_core::cluster::meta::{META_KEY, MetaRow};
 use strowger_core::conversation::ConversationRow;
 use strowger_core::conversation::read::emails;
+use strowger_core::crm::erasure::OriginalErasure;
 use strowger_core::crm::{Customer, EraseWish, ErasureRow, Mark, Version, Versioned, keys};
 use strowger_core::ids::{CustomerId, ErasureId, Extension, TenantId};
 use strowger_core::limits::ERASURES;
@@ -66,6 +68,8 @@ pub(crate) struct Search<'a> {
     conflicts: BTreeMap<ErasureId, CustomerId>,
     /// Erasures in the restored rows that count towards the limit.
     pending: usize,
+    /// The restored feature level can store an erasure's origin.
+    keeps_origin: bool,
 }
 
 impl<'a> Search<'a> {
@@ -87,6 +91,7 @@ impl<'a> Search<'a> {
             owned: BTreeSet::new(),
             conflicts: BTreeMap::new(),
             pending: 0,
+            keeps_origin: false,
         }
     }
 
@@ -94,6 +99,9 @@ impl<'a> Search<'a> {
     pub(crate) fn visit(&mut self, table: Table, key: &[u8], value: &[u8]) -> Option<()> {
         self.erasures.first_key_value()?;
         match table {
+            Table::Meta if key == META_KEY => {
+                self.keeps_origin = decode_row::<MetaRow>(value)?.feature_level >= 3
+            }
             Table::Erasure => self.pending += 1,
             Table::Site => {
                 let row: SiteRow = decode_row(value)?;
@@ -232,6 +240,7 @@ impl<'a> Search<'a> {
                 let done = row.gone_at.or(Some(row.asked_at));
                 let row = ErasureRow {
                     id,
+                    original_id: row.original_id.or(self.keeps_origin.then_some(row.id)),
                     person: None,
                     searched: None,
                     held: Vec::new(),
@@ -247,7 +256,10 @@ impl<'a> Search<'a> {
             }
             for subject in subjects.into_iter().filter(|_| has_room) {
                 self.pending += 1;
-                carried.add_change(&row.tenant, CrmChange::Erase(subject.wish(row)));
+                carried.add_change(
+                    &row.tenant,
+                    CrmChange::Erase(subject.wish(row, self.keeps_origin)),
+                );
             }
             kept += usize::from(obstacle.is_none());
             carried.report.push(match obstacle {
@@ -263,13 +275,17 @@ impl<'a> Search<'a> {
 }
 
 impl Subject {
-    fn wish(self, erasure: &ErasureRow) -> EraseWish {
+    fn wish(self, erasure: &ErasureRow, keeps_origin: bool) -> EraseWish {
+        let original = OriginalErasure {
+            id: erasure.original_id.unwrap_or(erasure.id),
+            asked_at: erasure.asked_at,
+            by: erasure.by.clone(),
+            client: erasure.client.clone(),
+        };
         let mut wish = EraseWish {
-            customer: None,
-            number: None,
-            email: None,
             marks: erasure.marks.clone(),
-            key: Vec::new(),
+            original: keeps_origin.then(|| Box::new(original)),
+            ..EraseWish::default()
         };
         match self {
             Self::Customer(id) => wish.customer = Some(id),

@@ -2,38 +2,8 @@
 
 use serde_json::{Value, json};
 use strowger_core::conversation::{Attachment, ConversationRow, Message, MessageId, read};
-use strowger_core::ids::InteractionId;
 use strowger_core::ports::RowsRead;
 use strowger_service::{NodeContext, view};
-
-use crate::export::Subject;
-use crate::limits;
-
-/// The person's open and closed conversations, oldest first.
-pub(crate) fn find(
-    context: &NodeContext,
-    rows: &dyn RowsRead,
-    subject: &Subject,
-) -> Vec<ConversationRow> {
-    let open: Vec<ConversationRow> = context
-        .state
-        .read()
-        .conversations
-        .values()
-        .cloned()
-        .collect();
-    let page = |before| read::closed_before(rows, before, limits::ERASURE_PAGE);
-    let closed = std::iter::successors(Some(page(InteractionId(u64::MAX))), |last| {
-        Some(page(last.last()?.id))
-    });
-    let all = open.into_iter().chain(closed.flatten());
-    let mut found: Vec<_> = all
-        .filter(|row| row.tenant == subject.tenant && read::is_with(rows, row, &subject.person))
-        .collect();
-    found.sort_by_key(|row| row.id);
-    found.dedup_by_key(|row| row.id);
-    found
-}
 
 pub(crate) fn messages<'r>(
     rows: &'r dyn RowsRead,
@@ -74,5 +44,6 @@ pub(crate) fn describe(context: &NodeContext, rows: &dyn RowsRead, row: &Convers
     value["messages"] = messages(rows, row)
         .map(|message| json!(view::conversation::message(&message)))
         .collect();
+    value["draft"] = json!(read::draft(rows, row.id).map(|draft| draft.text));
     value
 }

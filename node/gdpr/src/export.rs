@@ -4,31 +4,39 @@
 //! It is written while it is read, so that it takes little memory however much there is. What is written about other
 //! people is left out, also if a number of the person stands in it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
 
 use axum::body::Bytes;
 use jiff::tz::TimeZone;
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use strowger_core::acd::abandoned::UnreachedRow;
+use strowger_core::acd::callback::CallbackRow;
+use strowger_core::acd::saved_position::PlaceRow;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::conversation::{ConversationRow, read};
+use strowger_core::crm::case::case_key;
 use strowger_core::crm::history::versions;
-use strowger_core::crm::personal_data::{Trace, Traces};
+use strowger_core::crm::personal_data::Trace;
 use strowger_core::crm::record::records_of;
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Case, HistoryOf, Interaction, Person, Record, keys};
-use strowger_core::ids::{CallId, CustomerId, RecordingId, TenantId};
-use strowger_core::outbound::task::dnc_entries;
-use strowger_core::pbx::blocklist::BlockRow;
+use strowger_core::crm::{Case, HistoryOf, Interaction, Record, keys};
+use strowger_core::encoding::retold;
+use strowger_core::ids::{CustomerId, MailboxName, RecordingId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::quality::Contact;
 use strowger_core::quality::store::reviews_of;
 use strowger_core::recording::RecordingRow;
+use strowger_core::scan::scan_all;
 use strowger_core::security::access::AuditRow;
-use strowger_core::site::{MailboxOwner, Site};
-use strowger_core::state::{State, decode_row};
+use strowger_core::security::spending::SpendingRow;
+use strowger_core::site::MailboxOwner;
+use strowger_core::state::decode_row;
+use strowger_core::tables::conversations::CONVERSATION;
+use strowger_core::tables::{self, PersonalData, RowRef};
 use strowger_core::time::TimeMs;
 use strowger_core::transcript::TranscriptRow;
 use strowger_core::voicemail::mailbox::MessageRow;
@@ -40,10 +48,11 @@ use zip::ZipWriter;
 use zip::write::{SimpleFileOptions, StreamWriter};
 
 use super::page::Page;
+use crate::subject::{Subject, conversations_of};
 use crate::{conversations, limits};
 
 /// The parts of the file: the name for programs, the title, and an explanation.
-const PARTS: [(&str, &str, &str); 17] = [
+const PARTS: [(&str, &str, &str); 18] = [
     (
         "customer",
         "Customer record",
@@ -101,18 +110,40 @@ const PARTS: [(&str, &str, &str); 17] = [
     ("refused", "Calls to you blocked by a call limit", ""),
     ("audit", "Audit log of staff actions on your data", ""),
     ("events", "Event log", ""),
+    (
+        "other",
+        "Other data",
+        "Such as rejected import rows, undelivered notifications and staff requests for help.",
+    ),
 ];
 
-/// The person whose data is wanted.
-pub struct Subject {
-    /// The tenant.
-    pub tenant: TenantId,
-    /// Its site.
-    pub site: Arc<Site>,
-    /// The person.
-    pub person: Person,
-    /// False for a reader who is not to hear messages for extensions.
-    pub hears_all: bool,
+/// The part with a table's rows; `None` if they are read by key, with their customer, conversation or call.
+fn part_of(table: Table) -> Option<&'static str> {
+    Some(match table {
+        Table::Customer
+        | Table::History
+        | Table::Record
+        | Table::Interaction
+        | Table::Conversation
+        | Table::ClosedConversation
+        | Table::ConversationMessage
+        | Table::ConversationDraft
+        | Table::Attachment
+        | Table::Transcript
+        | Table::Review => return None,
+        Table::Case => "cases",
+        Table::Task => "tasks",
+        Table::OptOut => "opt_outs",
+        Table::Blocklist => "blocklist",
+        Table::Cdr => "calls",
+        Table::Recording => "recordings",
+        Table::Message => "messages",
+        Table::Callback | Table::Unreached | Table::Place => "open",
+        Table::Spending => "refused",
+        Table::Audit => "audit",
+        Table::Event => "events",
+        _ => "other",
+    })
 }
 
 /// The pieces of a file, as they are written.
@@ -182,122 +213,20 @@ fn value(row: &impl Serialize) -> Value {
     serde_json::to_value(row).unwrap_or_default()
 }
 
-/// Keys of rows that speak of the person.
-#[derive(Default)]
-struct Found {
-    calls: Vec<Vec<u8>>,
-    cases: Vec<Vec<u8>>,
-    tasks: Vec<Vec<u8>>,
-    audit: Vec<Vec<u8>>,
-    events: Vec<Vec<u8>>,
+/// Voicemail for an extension is private.
+fn may_hear(subject: &Subject, mailbox: &MailboxName) -> bool {
+    let spec = subject.site.mailboxes.all.get(mailbox);
+    subject.hears_all || spec.is_some_and(|spec| matches!(spec.owner, MailboxOwner::Queue(_)))
 }
 
-impl Found {
-    fn search(rows: &dyn RowsRead, subject: &Subject) -> Self {
-        let traces = Traces::new(&subject.tenant, &subject.site, &subject.person);
-        let speaks =
-            |table: Table, key: &[u8], value: &[u8]| match traces.of(rows, table, key, value) {
-                Trace::Stays => false,
-                // Somebody has written the number into a note about another call.
-                Trace::Becomes(erased) if table == Table::Cdr => {
-                    decode_row::<CdrRow>(&erased).is_some_and(|row| row.is_erased)
-                }
-                // The case or task of somebody else.
-                Trace::Becomes(_) if matches!(table, Table::Case | Table::Task) => false,
-                Trace::Becomes(_) | Trace::Goes => true,
-            };
-        let search = |table: Table| {
-            let (mut found, mut after) = (Vec::new(), None::<Vec<u8>>);
-            while found.len() < limits::PERSON_ROWS_MAX {
-                let page = rows.scan(table, &[], after.as_deref(), limits::ERASURE_PAGE);
-                let Some((end, _)) = page.last() else { break };
-                after = Some(end.clone());
-                let speaking = page
-                    .into_iter()
-                    .filter(|(key, value)| speaks(table, key, value));
-                found.extend(speaking.map(|(key, _)| key));
-            }
-            found
-        };
-        Self {
-            calls: search(Table::Cdr),
-            cases: search(Table::Case),
-            tasks: search(Table::Task),
-            audit: search(Table::Audit),
-            events: search(Table::Event),
-        }
-    }
-}
-
-/// Rows about the person that the nodes have in memory, by the part to which they belong. The second value has the
-/// messages whose sound the reader may hear: those for an extension are private.
-fn in_memory(
-    state: &State,
-    subject: &Subject,
-) -> (BTreeMap<&'static str, Vec<Value>>, Vec<RecordingId>) {
-    let (own, person) = (&subject.tenant, &subject.person);
-    let messages = state.messages.values().filter(|row| {
-        row.tenant == *own && row.is_message() && person.is(row.customer.as_ref(), &row.from)
+/// The texts in a stored row, each with its field.
+fn texts(row: &[u8]) -> BTreeSet<(String, String)> {
+    let mut texts = BTreeSet::new();
+    retold(row, |field, text| {
+        texts.insert((field.to_owned(), text.to_owned()));
+        None
     });
-    let is_heard = |row: &MessageRow| {
-        let spec = state.mailbox_spec(&(row.tenant.clone(), row.mailbox.clone()));
-        let is_queues = spec.is_some_and(|spec| matches!(spec.owner, MailboxOwner::Queue(_)));
-        is_queues || subject.hears_all
-    };
-    let heard = messages.clone().filter(|row| is_heard(row));
-    let ids = heard.map(|row| row.id).collect();
-    let messages = messages.map(|row| {
-        let missing = (!is_heard(row)).then_some("only an administrator can export the audio");
-        json!({
-            "left_at": row.left_at.rfc3339(), "mailbox": row.mailbox, "from": row.from.number, "to": row.to,
-            "length_ms": row.length_ms(), "heard_at": row.heard_at.map(TimeMs::rfc3339), "id": row.id.to_string(),
-            "missing": missing,
-        })
-    });
-    let callbacks = state
-        .callbacks
-        .values()
-        .filter(|row| row.tenant == *own && person.is(row.customer.as_ref(), &row.from));
-    let callbacks = callbacks.map(|row| {
-        json!({
-            "at": row.taken_at.rfc3339(), "kind": "call back", "queue": row.queue, "from": row.from.number,
-            "call_data": row.data.variables,
-        })
-    });
-    let unreached = state
-        .unreached
-        .values()
-        .filter(|row| row.tenant == *own && person.is(row.customer.as_ref(), &row.from));
-    let unreached = unreached.map(|row| {
-        json!({
-            "at": row.last_at.rfc3339(), "kind": "reached nobody", "queue": row.queue, "from": row.from.number,
-            "times": row.times,
-        })
-    });
-    let places = state
-        .places
-        .values()
-        .filter(|row| row.tenant == *own && person.has(&row.number));
-    let places = places.map(|row| {
-        json!({
-            "at": row.since.rfc3339(), "kind": "place in a queue", "queue": row.queue, "from": row.number,
-            "until": row.until.rfc3339(),
-        })
-    });
-    let hits = state
-        .spending
-        .iter()
-        .filter(|((tenant, _), _)| tenant == own);
-    let hits = hits
-        .flat_map(|(_, row)| &row.hits)
-        .filter(|hit| person.has(&hit.to));
-    let hits = hits.map(|hit| json!({ "at": hit.at.rfc3339(), "to": hit.to }));
-    let parts = BTreeMap::from([
-        ("messages", messages.collect()),
-        ("open", callbacks.chain(unreached).chain(places).collect()),
-        ("refused", hits.collect()),
-    ]);
-    (parts, ids)
+    texts
 }
 
 /// All that there is about a person.
@@ -306,35 +235,50 @@ struct Dossier<'a> {
     subject: &'a Subject,
     handle: Handle,
     rows: Arc<dyn RowsRead + Send + Sync>,
-    found: Found,
+    found: BTreeSet<RowRef>,
     conversations: Vec<ConversationRow>,
-    /// The parts that are already there, by name.
-    ready: BTreeMap<&'static str, Vec<Value>>,
-    messages: Vec<RecordingId>,
+    /// Filled as their audio is written.
+    recordings: Vec<Value>,
     zone: TimeZone,
 }
 
 impl<'a> Dossier<'a> {
     fn new(context: &'a NodeContext, subject: &'a Subject, handle: Handle) -> Self {
-        let rows = context.cluster.rows();
-        let (ready, messages) = in_memory(&context.state.read(), subject);
+        let (rows, traces) = (context.cluster.rows(), subject.traces());
+        let conversations = conversations_of(&*rows, &traces);
+        let cases = conversations
+            .iter()
+            .filter_map(|row| read::anonymous_case(&*rows, row));
+        let mut found: BTreeSet<RowRef> = cases
+            .map(|case| (Table::Case, case_key(&case.tenant, case.id)))
+            .collect();
+        for table in Table::ALL
+            .into_iter()
+            .filter(|table| part_of(*table).is_some())
+        {
+            let keys = traces.disclosed(&*rows, table, limits::PERSON_ROWS_MAX);
+            found.extend(keys.into_iter().map(|key| (table, key)));
+        }
         Self {
             context,
             subject,
             handle,
-            found: Found::search(&*rows, subject),
-            conversations: conversations::find(context, &*rows, subject),
             rows,
-            ready,
-            messages,
+            found,
+            conversations,
+            recordings: Vec::new(),
             zone: TimeZone::get(&subject.site.timezone).unwrap_or(TimeZone::UTC),
         }
     }
 
+    fn found_in<R: DeserializeOwned>(&self, table: Table) -> impl Iterator<Item = R> {
+        let found = self.found.iter().filter(move |(own, _)| *own == table);
+        found.filter_map(move |(_, key)| decode_row(&self.rows.get(table, key)?))
+    }
+
     fn write(mut self, pipe: Pipe) -> io::Result<()> {
         let mut file = ZipWriter::new_stream(BufWriter::with_capacity(64 << 10, pipe));
-        let recordings = self.write_sounds(&mut file)?;
-        self.ready.insert("recordings", recordings);
+        self.recordings = self.write_sounds(&mut file)?;
         self.write_attachments(&mut file)?;
         let made_at = self.context.now().rfc3339();
         file.start_file("data.json", options())?;
@@ -367,30 +311,16 @@ impl<'a> Dossier<'a> {
         file.finish()?.into_inner().flush()
     }
 
-    /// The recordings of the person's calls: of talks, and of words that were spoken for a flow.
-    fn recordings(&self) -> Vec<RecordingId> {
-        let calls = self.found.calls.iter();
-        let calls = calls.filter_map(|key| decode_row::<CdrRow>(&self.rows.get(Table::Cdr, key)?));
-        let calls: BTreeSet<CallId> = calls.map(|call| call.call).collect();
-        let (mut found, mut after) = (Vec::new(), None::<Vec<u8>>);
-        loop {
-            let (table, most) = (Table::Recording, limits::ERASURE_PAGE);
-            let page = self.rows.scan(table, &[], after.as_deref(), most);
-            let Some((end, _)) = page.last() else {
-                return found;
-            };
-            after = Some(end.clone());
-            let rows = page.iter();
-            let rows = rows.filter_map(|(_, row)| decode_row::<RecordingRow>(row));
-            let own = rows.filter(|row| !row.is_message && calls.contains(&row.call));
-            found.extend(own.map(|row| row.id));
-        }
-    }
-
     /// Writes the sound of all recordings and messages, and returns what there is about each.
     fn write_sounds(&self, file: &mut Archived) -> io::Result<Vec<Value>> {
         let mut told = Vec::new();
-        for id in self.recordings().into_iter().chain(self.messages.clone()) {
+        let calls = self
+            .found_in::<RecordingRow>(Table::Recording)
+            .filter(|row| !row.is_message);
+        let voicemail = self
+            .found_in::<MessageRow>(Table::Message)
+            .filter(|row| may_hear(self.subject, &row.mailbox));
+        for id in calls.map(|row| row.id).chain(voicemail.map(|row| row.id)) {
             let catalog = self.context.recordings();
             let Some(row) = catalog.row(id) else { continue };
             let mut sound = self.handle.block_on(Wav::find(catalog, id)).ok().flatten();
@@ -416,7 +346,7 @@ impl<'a> Dossier<'a> {
             told.push(json!({
                 "started_at": row.began_at.rfc3339(), "from": row.from, "to": row.to, "file": name,
                 "id": id.to_string(), "call": row.call.to_string(), "missing": missing, "held": row.is_held,
-                "answers": row.answers, "transcript": transcript,
+                "answers": row.answers, "transcript": transcript, "comment": row.review.as_ref().map(|mark| &mark.text),
             }));
         }
         Ok(told)
@@ -453,11 +383,7 @@ impl<'a> Dossier<'a> {
 
     /// Only the free text, which may be about the person. Ratings are the agent's personal data.
     fn reviews(&self) -> impl Iterator<Item = Value> {
-        let cdrs = self
-            .found
-            .calls
-            .iter()
-            .filter_map(|key| decode_row::<CdrRow>(&self.rows.get(Table::Cdr, key)?));
+        let cdrs = self.found_in::<CdrRow>(Table::Cdr);
         let conversations = self
             .conversations
             .iter()
@@ -472,102 +398,110 @@ impl<'a> Dossier<'a> {
         })
     }
 
-    fn blocklist(&self) -> Vec<Value> {
-        let (state, person) = (self.context.state.read(), &self.subject.person);
-        let keys = person
-            .numbers
-            .iter()
-            .chain(&person.shared)
-            .map(|number| BlockRow::key_of(&self.subject.tenant, &number.to_string()));
-        keys.filter_map(|key| state.blocklist.get(&key))
-            .map(|row| value(&view::pbx::blocklist::blocked_caller(row)))
-            .collect()
-    }
-
     /// Gives everything in a part, one after the other.
     fn each(&self, part: &str, give: &mut dyn FnMut(Value) -> io::Result<()>) -> io::Result<()> {
         let (rows, tenant) = (&*self.rows, &self.subject.tenant);
-        if let Some(ready) = self.ready.get(part) {
-            return ready.iter().cloned().try_for_each(give);
+        match (part, &self.subject.person.customer) {
+            ("recordings", _) => self.recordings.iter().cloned().try_for_each(give),
+            ("conversations", _) => self
+                .conversations
+                .iter()
+                .map(|row| conversations::describe(self.context, rows, row))
+                .try_for_each(give),
+            ("reviews", _) => self.reviews().try_for_each(give),
+            ("refused", _) => self
+                .found_in::<SpendingRow>(Table::Spending)
+                .flat_map(|row| row.hits)
+                .filter(|hit| self.subject.person.has(&hit.to))
+                .try_for_each(|hit| give(json!({ "at": hit.at.rfc3339(), "to": hit.to }))),
+            ("customer", Some(id)) => read_customer(rows, tenant, id)
+                .map_or(Ok(()), |card| give(value(&view::crm::customer(&card)))),
+            ("versions", Some(id)) => {
+                let versions = versions(rows, tenant, &HistoryOf::Customer(id.clone()));
+                let former = view::crm::history(&versions).into_iter().skip(1);
+                let all = former.chain(view::crm::merged_history(rows, tenant, id));
+                all.map(|one| value(&one)).try_for_each(give)
+            }
+            ("records", Some(id)) => self.records(id, give),
+            ("contacts", Some(id)) => self.contacts(id, give),
+            _ => self
+                .found
+                .iter()
+                .filter(|(table, _)| part_of(*table) == Some(part))
+                .filter_map(|(table, key)| self.told(*table, key))
+                .try_for_each(give),
         }
-        let found = match part {
-            "calls" => &self.found.calls,
-            "cases" => &self.found.cases,
-            "tasks" => &self.found.tasks,
-            "audit" => &self.found.audit,
-            "events" => &self.found.events,
-            "conversations" => {
-                return self
-                    .conversations
-                    .iter()
-                    .map(|row| conversations::describe(self.context, rows, row))
-                    .try_for_each(give);
-            }
-            "reviews" => return self.reviews().try_for_each(give),
-            "blocklist" => return self.blocklist().into_iter().try_for_each(give),
-            "opt_outs" => {
-                let person = &self.subject.person;
-                let numbers = person.numbers.iter().chain(&person.shared);
-                let own = numbers.flat_map(|number| dnc_entries(rows, tenant, *number));
-                return own
-                    .map(|row| value(&view::outbound::tasks::opt_out(&row)))
-                    .try_for_each(give);
-            }
-            _ => {
-                let Some(id) = &self.subject.person.customer else {
-                    return Ok(());
-                };
-                return match part {
-                    "customer" => {
-                        let card = read_customer(rows, tenant, id);
-                        card.map_or(Ok(()), |card| give(value(&view::crm::customer(&card))))
-                    }
-                    "versions" => {
-                        let versions = versions(rows, tenant, &HistoryOf::Customer(id.clone()));
-                        let former = view::crm::history(&versions).into_iter().skip(1);
-                        let all = former.chain(view::crm::merged_history(rows, tenant, id));
-                        all.map(|one| value(&one)).try_for_each(give)
-                    }
-                    "records" => self.records(id, give),
-                    _ => self.contacts(id, give),
-                };
-            }
-        };
-        for key in found {
-            let told = self.told(part, key);
-            // A row may be gone since it was found.
-            told.map_or(Ok(()), &mut *give)?;
-        }
-        Ok(())
     }
 
     /// The content of a row that was found; `None` if it is gone since.
-    fn told(&self, part: &str, key: &[u8]) -> Option<Value> {
+    fn told(&self, table: Table, key: &[u8]) -> Option<Value> {
         let (rows, tenant) = (&*self.rows, &self.subject.tenant);
-        Some(match part {
-            "calls" => value(&view::call::cdr(
-                key,
-                &decode_row(&rows.get(Table::Cdr, key)?)?,
-            )),
-            "cases" => {
-                let case: Case = decode_row(&rows.get(Table::Case, key)?)?;
+        let stored = &rows.get(table, key)?;
+        Some(match table {
+            Table::Cdr => value(&view::call::cdr(key, &decode_row(stored)?)),
+            Table::Task => value(&view::outbound::tasks::task(&decode_row(stored)?)),
+            Table::OptOut => value(&view::outbound::tasks::opt_out(&decode_row(stored)?)),
+            Table::Blocklist => value(&view::pbx::blocklist::blocked_caller(&decode_row(stored)?)),
+            Table::Event => value(&view::operations::event(key, decode_row(stored)?)?),
+            Table::Case => {
+                let case: Case = decode_row(stored)?;
                 let mut told = value(&view::crm::case(rows, &self.subject.site, &case));
                 let versions = versions(rows, tenant, &HistoryOf::Case(case.id));
                 told["versions"] = value(&view::crm::history(&versions));
                 told
             }
-            "tasks" => value(&view::outbound::tasks::task(&decode_row(
-                &rows.get(Table::Task, key)?,
-            )?)),
-            "audit" => {
-                let row: AuditRow = decode_row(&rows.get(Table::Audit, key)?)?;
-                json!({ "at": row.at.rfc3339(), "what": row.what, "on": row.on })
+            Table::Audit => {
+                let row: AuditRow = decode_row(stored)?;
+                json!({ "at": row.at.rfc3339(), "what": row.what, "on": row.on, "refused": row.refused })
             }
-            _ => value(&view::operations::event(
-                key,
-                decode_row(&rows.get(Table::Event, key)?)?,
-            )?),
+            Table::Message => {
+                let row: MessageRow = decode_row(stored)?;
+                let missing = (!may_hear(self.subject, &row.mailbox))
+                    .then_some("only an administrator can export the audio");
+                json!({
+                    "left_at": row.left_at.rfc3339(), "mailbox": row.mailbox, "from": row.from.number, "to": row.to,
+                    "length_ms": row.length_ms(), "heard_at": row.heard_at.map(TimeMs::rfc3339), "id": row.id.to_string(),
+                    "missing": missing, "display_name": row.from.display,
+                })
+            }
+            Table::Callback => {
+                let row: CallbackRow = decode_row(stored)?;
+                json!({
+                    "at": row.taken_at.rfc3339(), "kind": "call back", "queue": row.queue, "from": row.from.number,
+                    "call_data": row.data.variables, "display_name": row.from.display,
+                })
+            }
+            Table::Unreached => {
+                let row: UnreachedRow = decode_row(stored)?;
+                json!({
+                    "at": row.last_at.rfc3339(), "kind": "reached nobody", "queue": row.queue, "from": row.from.number,
+                    "times": row.times, "display_name": row.from.display,
+                })
+            }
+            Table::Place => {
+                let row: PlaceRow = decode_row(stored)?;
+                json!({
+                    "at": row.since.rfc3339(), "kind": "place in a queue", "queue": row.queue, "from": row.number,
+                    "until": row.until.rfc3339(),
+                })
+            }
+            _ => self.erasable_texts(table, key, stored),
         })
+    }
+
+    /// For a table without a view: the texts that an erasure would remove, and nothing about others.
+    fn erasable_texts(&self, table: Table, key: &[u8], stored: &[u8]) -> Value {
+        let is_mention = tables::declaration(table).personal_data() == PersonalData::Mentioned;
+        let erased = match self.subject.traces().of(&*self.rows, table, key, stored) {
+            Trace::Becomes(rest) if is_mention => &texts(stored) - &texts(&rest),
+            Trace::Stays if is_mention => BTreeSet::new(),
+            Trace::Stays | Trace::Goes | Trace::Becomes(_) => texts(stored),
+        };
+        let data: Value = erased
+            .into_iter()
+            .map(|(field, text)| json!({ field: text }))
+            .collect();
+        json!({ "kind": table.name(), "data": data })
     }
 
     fn records(
@@ -602,91 +536,56 @@ impl<'a> Dossier<'a> {
         give: &mut dyn FnMut(Value) -> io::Result<()>,
     ) -> io::Result<()> {
         let timeline = keys::timeline(&self.subject.tenant, customer);
-        let mut after: Option<Vec<u8>> = None;
-        loop {
-            let most = limits::PAGE_MAX;
-            let page = self
-                .rows
-                .scan(Table::Interaction, &timeline, after.as_deref(), most);
-            let Some((end, _)) = page.last() else {
-                return Ok(());
-            };
-            after = Some(end.clone());
-            for (key, row) in &page {
-                let place = key.get(timeline.len()..).unwrap_or_default();
-                if let Some(contact) = decode_row::<Interaction>(row) {
-                    give(value(&view::crm::interaction(place, &contact)))?;
-                }
+        let (rows, traces) = (&*self.rows, self.subject.traces());
+        for (key, row) in scan_all(rows, Table::Interaction, timeline.clone(), None) {
+            // The timeline also has third parties' conversations about the customer.
+            if let Some(contact) = decode_row::<Interaction>(&row)
+                && read::conversation(rows, contact.id)
+                    .is_none_or(|row| traces.owns(rows, &CONVERSATION, &row))
+            {
+                give(value(&view::crm::interaction(
+                    key.get(timeline.len()..).unwrap_or_default(),
+                    &contact,
+                )))?;
             }
         }
+        Ok(())
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use strowger_core::call::Caller;
-    use strowger_core::site::MailboxSpec;
-    use strowger_core::state::SiteRow;
+    use strowger_core::crm::Person;
+    use strowger_core::site::{MailboxSpec, Site};
 
     use super::*;
 
     #[test]
     fn messages_for_an_extension_are_private() {
-        let number = "+8613912345678";
         let owners = [
             MailboxOwner::Extension("1002".into()),
             MailboxOwner::Queue("main".into()),
         ];
-        let mut site = Site {
-            tenant: "t".into(),
-            ..Site::default()
-        };
-        let mut state = State::default();
-        for (id, owner) in (1..).zip(&owners) {
-            let spec = MailboxSpec::of(owner.clone());
-            site.mailboxes.all.insert(owner.mailbox(), spec);
-            state.messages.insert(MessageRow {
-                id: RecordingId(id),
-                tenant: "t".into(),
-                mailbox: owner.mailbox(),
-                from: Caller {
-                    number: number.to_owned(),
-                    display: String::new(),
-                    extension: None,
-                    trunk: None,
-                    e164: None,
-                    hidden: false,
-                },
-                to: String::new(),
-                customer: None,
-                call: CallId(id),
-                left_at: TimeMs(1),
-                ended_at: Some(TimeMs(2)),
-                heard_at: None,
-                is_greeting: false,
-                is_to_mail: false,
-                is_lost: false,
-                removal: None,
-            });
-        }
+        let mut site = Site::default();
+        site.mailboxes.all.extend(
+            owners
+                .clone()
+                .map(|owner| (owner.mailbox(), MailboxSpec::of(owner))),
+        );
         let site = Arc::new(site);
-        state.sites.insert(Arc::new(SiteRow {
-            version: 1,
-            applied_at: TimeMs(0),
-            site: Arc::clone(&site),
-            text: String::new(),
-        }));
-        for (hears_all, wanted) in [(true, vec![1, 2]), (false, vec![2])] {
+        for hears_all in [true, false] {
             let subject = Subject {
                 tenant: "t".into(),
                 site: Arc::clone(&site),
-                person: Person::at(number.parse().expect("a number")),
+                person: Person::default(),
                 hears_all,
             };
-            let (parts, heard) = in_memory(&state, &subject);
-            assert_eq!(parts["messages"].len(), 2, "that there is one is told");
-            let heard: Vec<u64> = heard.iter().map(|id| id.0).collect();
-            assert_eq!(heard, wanted);
+            assert_eq!(
+                owners
+                    .each_ref()
+                    .map(|owner| may_hear(&subject, &owner.mailbox())),
+                [hears_all, true]
+            );
         }
     }
 }

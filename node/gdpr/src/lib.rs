@@ -5,6 +5,7 @@
 //! | [`export`] | everything about a person, in one file |
 //! | `page` | the same as a page to read |
 //! | [`search`] | finds the rows that speak of somebody who is being erased |
+//! | [`subject`] | the person whom a request is about |
 //! | [`wipe`] | sees that erased data leaves the disk of this node |
 //!
 //! The fate of each row is decided when it is erased (`strowger_core::crm::personal_data`).
@@ -15,4 +16,5 @@ pub mod limits;
 mod page;
 pub mod report_files;
 pub mod search;
+pub mod subject;
 pub mod wipe;

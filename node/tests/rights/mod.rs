@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
+use strowger_core::conversation::{Content, ConversationChange, Inbound, Party, read};
+use strowger_core::state::command::{Command, Reply};
 use strowger_gdpr::search;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use zip::ZipArchive;
 
-use super::{Bench, bench, text_at};
+use super::{Bench, SITE, bench, text_at, upload};
 
 impl Bench {
     /// The file with all data of customer C1.
@@ -43,6 +45,19 @@ async fn a_customer_gets_everything_and_is_then_forgotten() {
     let recording = bench.recorded_with(Some(("C1", "Ann Quill"))).await;
     let leader = json!({"role": "supervisor", "name": "sue"});
     let leader = bench.token(leader).await;
+    let agent = bench
+        .context
+        .state
+        .read()
+        .agents
+        .values()
+        .find(|row| row.signed_in)
+        .expect("at work")
+        .id
+        .to_string();
+    let help = json!({"id": "h", "type": "help", "agent": agent, "text": "Ann Quill is shouting"});
+    let (status, _, text) = bench.ask("POST", "/v1/commands", Some(&help)).await;
+    assert_eq!(status, 200, "{text}");
     let mut file = bench.data(&leader).await;
     let data: Value = serde_json::from_slice(&part(&mut file, "data.json")).expect("JSON");
     assert_eq!(text_at(&data, "/customer/0/name"), "Ann Quill");
@@ -52,6 +67,13 @@ async fn a_customer_gets_everything_and_is_then_forgotten() {
     assert!(part(&mut file, sound).starts_with(b"RIFF"));
     let page = String::from_utf8(part(&mut file, "index.html")).expect("text");
     assert!(page.contains("Ann Quill") && page.contains(sound));
+
+    assert!(
+        data["other"].to_string().contains("Ann Quill is shouting"),
+        "{}",
+        data["other"]
+    );
+    let preview = bench.get("/v1/erasures/preview?customer=C1").await;
 
     let wish = json!({"customer": "C1"});
     let path = "/v1/erasures";
@@ -70,6 +92,24 @@ async fn a_customer_gets_everything_and_is_then_forgotten() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     };
     erasing.abort();
+    for (table, deleted, redacted) in [
+        ("customer", 1, 0),
+        ("recording", 1, 0),
+        ("cdr", 0, 1),
+        ("agent", 0, 1),
+    ] {
+        let counts = json!({"table": table, "deleted": deleted, "redacted": redacted});
+        for answer in [&preview, &shown[0]] {
+            assert!(
+                answer["tables"]
+                    .as_array()
+                    .expect("a list")
+                    .contains(&counts),
+                "{counts}: {answer}"
+            );
+        }
+    }
+    assert!(!bench.get("/v1/board").await.to_string().contains("Quill"));
     assert_eq!(shown[0]["id"], begun["id"]);
     assert_eq!([&shown[0]["calls"], &shown[0]["recordings"]], [1, 1]);
     assert_eq!(bench.ask("GET", "/v1/customers/C1", None).await.0, 404);
@@ -79,5 +119,93 @@ async fn a_customer_gets_everything_and_is_then_forgotten() {
     assert_eq!(record["customer"], Value::Null, "the call itself stays");
     let (status, body, _) = bench.ask("POST", path, Some(&wish)).await;
     assert_eq!((status, text_at(&body, "/error/code")), (404, "SW0602"));
+    bench.context.stop.cancel();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn export_and_removal_leave_out_other_peoples_mail() {
+    let bench = bench().await;
+    let site = format!(
+        "{SITE}\n[[connector]]\nname = 'mail'\nqueue = 'main'\nurl = 'http://{}/'\ninside = true\nsecret_file = 's'\n",
+        bench.address
+    );
+    let fields = json!({"email": "own@a.example", "email2": "family@a.example", "dealer_email": "dealer@a.example"});
+    for (method, path, body) in [
+        (
+            "POST",
+            "/v1/site",
+            upload(&site, &[("s", &[b'7'; 48])], false),
+        ),
+        (
+            "PUT",
+            "/v1/customers/C1",
+            json!({"name": "Ann", "fields": fields}),
+        ),
+        (
+            "PUT",
+            "/v1/customers/C2",
+            json!({"name": "Ben", "fields": {"email": "family@a.example"}}),
+        ),
+    ] {
+        let (status, _, text) = bench.ask(method, path, Some(&body)).await;
+        assert_eq!(status, 200, "{text}");
+    }
+    let tenant = bench
+        .context
+        .state
+        .read()
+        .sites
+        .keys()
+        .next()
+        .cloned()
+        .expect("a site");
+    let mut ids = Vec::new();
+    for sender in ["own", "family", "dealer"] {
+        let change = Box::new(ConversationChange::Receive(Inbound {
+            account: "connector:mail".into(),
+            from: Party {
+                address: format!("{sender}@a.example"),
+                ..Party::default()
+            },
+            content: Content::text(format!("letter of {sender}").as_str()),
+            ..Inbound::default()
+        }));
+        let command = Command::Conversation {
+            tenant: tenant.clone(),
+            change,
+        };
+        match bench
+            .context
+            .commands
+            .propose(&command, Duration::from_secs(10))
+            .await
+        {
+            Ok(Reply::Conversation(reply)) => ids.push(reply.message.conversation),
+            other => panic!("{other:?}"),
+        }
+    }
+    let token = bench
+        .token(json!({"role": "supervisor", "name": "sue"}))
+        .await;
+    let data = String::from_utf8(part(&mut bench.data(&token).await, "data.json")).expect("text");
+    assert!(
+        data.contains("letter of own")
+            && data.matches("letter of").count() == data.matches("letter of own").count(),
+        "{data}"
+    );
+    let dealer = bench
+        .get("/v1/erasures/preview?number=dealer@a.example")
+        .await;
+    assert_eq!(dealer["open"], json!([format!("{} is open", ids[2])]));
+
+    let (status, _, text) = bench
+        .ask_as(Some(&token), "DELETE", "/v1/customers/C1", None)
+        .await;
+    assert_eq!(status, 200, "{text}");
+    let rows = bench.context.cluster.rows();
+    let remain = ids
+        .iter()
+        .map(|id| read::conversation(&*rows, *id).is_some());
+    assert_eq!(Vec::from_iter(remain), [false, true, true]);
     bench.context.stop.cancel();
 }

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use super::keys::{self, Alias};
 use super::{AttachmentRow, Content, ConversationRow, Message, MessageId};
+use crate::crm::case::{Case, read_case};
 use crate::crm::customer::{customers_with, read_customer};
 use crate::crm::field::is_email;
 use crate::crm::keys::id_after;
 use crate::crm::merge::present_id;
-use crate::crm::{Customer, Person, Profile};
+use crate::crm::{Customer, Profile};
 use crate::encoding::decode_row;
 use crate::ids::{AccountId, AttachmentId, InteractionId, TenantId};
 use crate::limits;
@@ -176,21 +177,8 @@ pub fn customers_at(
         .collect()
 }
 
-/// True for a conversation with this person. One that is linked to another customer is not, whatever its address.
-pub fn is_with(rows: &(impl RowsRead + ?Sized), row: &ConversationRow, person: &Person) -> bool {
-    let is_theirs = |address: &str| match address.contains('@') {
-        true => person.emails.contains(&address.to_lowercase()),
-        false => person.has(address),
-    };
-    let (address, claimed) = (row.party.address.as_str(), row.party.claimed.as_str());
-    let other = || {
-        read_customer(
-            rows,
-            &row.tenant,
-            &present_id(rows, &row.tenant, row.customer.clone()?),
-        )
-    };
-    person.is_customer(row.customer.as_ref())
-        || (address.contains(['@', '+']) && is_theirs(address) || is_theirs(claimed))
-            && other().is_none()
+/// The case that a conversation opened, if nothing else links it to a person. It has the subject and the note.
+pub fn anonymous_case(rows: &dyn RowsRead, row: &ConversationRow) -> Option<Case> {
+    let case = read_case(rows, &row.tenant, row.case.filter(|_| row.opened_case)?)?;
+    (case.content.customer.is_none() && case.content.number.is_none()).then_some(case)
 }

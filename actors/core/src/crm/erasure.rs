@@ -9,10 +9,12 @@
 //!
 //! [`Table::Erased`]: crate::ports::Table::Erased
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::Person;
-use crate::ids::{CustomerId, ErasureId, RecordingId, TenantId};
+use crate::ids::{ClientName, CustomerId, ErasureId, RecordingId, TenantId};
 use crate::number::E164;
 use crate::ports::Table;
 use crate::time::TimeMs;
@@ -21,7 +23,7 @@ use crate::time::TimeMs;
 pub type Mark = [u8; 16];
 
 /// The wish to erase a person.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EraseWish {
     /// The customer …
     pub customer: Option<CustomerId>,
@@ -39,7 +41,38 @@ pub struct EraseWish {
         with = "crate::encoding::bytes"
     )]
     pub key: Vec<u8>,
+    /// The customer's addresses that another customer has too. Without an e-mail index, only a scan finds them.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub shared_emails: Vec<String>,
+    /// Set when a restore reapplies an erasure.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub original: Option<Box<OriginalErasure>>,
 }
+
+/// The request that a restore reapplies.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OriginalErasure {
+    /// Its ID in the former cluster.
+    pub id: ErasureId,
+    /// When it was made.
+    pub asked_at: TimeMs,
+    /// The requester.
+    pub by: String,
+    /// The client that it was confined to.
+    pub client: Option<ClientName>,
+}
+
+/// What an erasure does to one table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RowCounts {
+    /// Rows deleted.
+    pub deleted: u64,
+    /// Rows that remain without the person.
+    pub redacted: u64,
+}
+
+/// Counts by table name.
+pub type Receipt = BTreeMap<String, RowCounts>;
 
 /// A row that speaks of a person, or the place behind which the search goes on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,4 +160,13 @@ pub struct ErasureRow {
     /// When the last node had confirmed that its disk has nothing of the person any more.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub confirmed_at: Option<TimeMs>,
+    /// The rows erased so far.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub tables: Receipt,
+    /// The client that it is confined to.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub client: Option<ClientName>,
+    /// Its ID before a restore reapplied it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub original_id: Option<ErasureId>,
 }

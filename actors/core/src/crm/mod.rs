@@ -22,6 +22,7 @@ pub mod from_file;
 pub mod history;
 pub mod import;
 pub mod interaction;
+pub mod inventory;
 pub mod journal;
 pub mod keys;
 pub mod lead;

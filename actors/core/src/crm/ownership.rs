@@ -1,11 +1,108 @@
 //! Which rows belong to a person. Each table declares how its rows identify somebody, and [`Traces::is_subject`] decides.
 
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
 use super::customer::read_customer;
 use super::merge::present_id;
 use super::personal_data::Traces;
+use super::{Customer, Person, Profile};
 use crate::call::Caller;
-use crate::ids::{CustomerId, TenantId};
+use crate::conversation::read::{customers_at, emails};
+use crate::desktop::session::LastTalk;
+use crate::ids::{ClientName, CustomerId, TenantId};
 use crate::ports::{RowsRead, Table};
+use crate::site::Site;
+
+/// The name of a field with the customer's own address consists of these, digits and punctuation.
+/// They are removed in this order.
+const OWN_EMAIL_WORDS: &str = "alternative alternate secondary business customer personal courriel address adresse contact \
+    primary private correo office other home email main mail work alt 电子 邮箱 邮件 地址 工作 个人 备用 客户 联系";
+
+/// What limits the match of a person, from feature level 3.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PersonScope {
+    /// The customer's client. Rows of other clients match only by customer ID.
+    pub client: Option<ClientName>,
+    /// Addresses that another customer has too. Their rows match only by customer ID.
+    pub shared_emails: Vec<String>,
+    /// Other people's addresses in the customer's fields. Their rows never match.
+    pub third_parties: Vec<String>,
+}
+
+/// A customer's own addresses: those in fields such as `email` or `work_email`, but not `dealer_email`.
+pub fn own_emails(profile: &Profile) -> BTreeSet<String> {
+    let is_own = |name: &str| {
+        let letters = name.to_ascii_lowercase().replace(
+            |sign: char| sign.is_ascii() && !sign.is_ascii_alphabetic(),
+            "",
+        );
+        ["mail", "courriel", "correo", "邮"]
+            .iter()
+            .any(|word| letters.contains(word))
+            && OWN_EMAIL_WORDS
+                .split(' ')
+                .fold(letters, |rest, word| rest.replace(word, ""))
+                .is_empty()
+    };
+    let mut own = profile.clone();
+    own.fields.retain(|name, _| is_own(name));
+    emails(&own)
+}
+
+fn third_parties(profile: &Profile) -> Vec<String> {
+    (&emails(profile) - &own_emails(profile))
+        .into_iter()
+        .collect()
+}
+
+impl Person {
+    /// A customer with their scope. `shared` adds to the shared addresses that the e-mail index reveals.
+    pub fn scoped(rows: &dyn RowsRead, customer: &Customer, shared: &[String]) -> Self {
+        let profile = &customer.profile;
+        let (shared_emails, own) = own_emails(profile).into_iter().partition(|address| {
+            let has_it = |other: &Customer| {
+                other.profile.id != profile.id && own_emails(&other.profile).contains(address)
+            };
+            shared.contains(address)
+                || customers_at(rows, &customer.tenant, address)
+                    .iter()
+                    .any(has_it)
+        });
+        Self {
+            emails: own,
+            scope: Some(PersonScope {
+                client: profile.client.clone(),
+                shared_emails,
+                third_parties: third_parties(profile),
+            }),
+            ..Self::of(rows, customer)
+        }
+    }
+
+    /// The client that the person is confined to.
+    pub fn client(&self) -> Option<&ClientName> {
+        self.scope.as_ref()?.client.as_ref()
+    }
+
+    /// True for an agent's last call with the person.
+    pub(crate) fn had_talk(&self, site: &Site, last: &LastTalk) -> bool {
+        let client = || {
+            last.client
+                .as_ref()
+                .or_else(|| site.client_of_queue(last.queue.as_ref()?))
+                .cloned()
+        };
+        self.is_customer(last.customer.as_ref()) || self.has(&last.number) && self.reaches(client)
+    }
+
+    /// False for the data of another client.
+    pub fn reaches(&self, client: impl FnOnce() -> Option<ClientName>) -> bool {
+        self.client()
+            .is_none_or(|own| client().is_none_or(|client| client == *own))
+    }
+}
 
 /// How a row identifies its data subject.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,8 +139,45 @@ impl Identity {
 }
 
 impl Traces<'_> {
-    /// True if a row with this identity belongs to the person.
-    pub fn is_subject(&self, rows: &dyn RowsRead, table: Table, row: &Identity) -> bool {
+    /// True if a row belongs to the person: it is linked to them, or it has a number or address that only they have
+    /// and belongs to no other customer or client.
+    pub fn is_subject(
+        &self,
+        rows: &dyn RowsRead,
+        table: Table,
+        row: &Identity,
+        client: &dyn Fn() -> Option<ClientName>,
+    ) -> bool {
+        let (tenant, person) = (self.tenant, self.person);
+        let Some(scope) = &person.scope else {
+            return self.is_subject_when_sealed(rows, table, row);
+        };
+        let is_from = |addresses: &[String]| {
+            row.emails
+                .iter()
+                .any(|address| addresses.contains(&address.to_ascii_lowercase()))
+        };
+        if row.tenant != *tenant {
+            return false;
+        }
+        // A dealer's mail is linked to the customer whose field has that address, but remains the dealer's.
+        if person.is_customer(row.customer.as_ref()) {
+            return !is_from(&scope.third_parties);
+        }
+        let other = || {
+            read_customer(
+                rows,
+                tenant,
+                &present_id(rows, tenant, row.customer.clone()?),
+            )
+        };
+        (row.numbers.iter().any(|number| self.has(number)) || is_from(&person.emails))
+            && other().is_none_or(|other| is_from(&third_parties(&other.profile)))
+            && person.reaches(client)
+    }
+
+    /// The decision of feature levels 1 and 2.
+    fn is_subject_when_sealed(&self, rows: &dyn RowsRead, table: Table, row: &Identity) -> bool {
         let (tenant, person) = (self.tenant, self.person);
         let has_number = |number: &String| match table {
             Table::Cdr | Table::Recording | Table::Case | Table::Task => self.has(number),

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Customer;
 use super::merge::former_of;
+use super::ownership::PersonScope;
 use crate::acd::abandoned::is_same_number;
 use crate::call::{CallRow, Caller, LegRole};
 use crate::conversation::read::emails;
@@ -46,6 +47,9 @@ pub struct Person {
     /// E-mail addresses, in lower case.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub emails: Vec<String>,
+    /// `None` selects the matching rules of feature levels 1 and 2.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub scope: Option<PersonScope>,
 }
 
 impl Person {
@@ -66,6 +70,7 @@ impl Person {
             numbers,
             shared,
             emails: emails(profile).into_iter().collect(),
+            scope: None,
         }
     }
 
@@ -189,6 +194,15 @@ pub fn without_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<St
 
 /// A text without a word, such as an id; `None` if it is not there.
 pub fn without_word(text: &str, word: &str) -> Option<String> {
+    without_matches(text, text, word)
+}
+
+/// The same, ignoring ASCII case. Unicode's case mapping may differ between two nodes' builds.
+pub(super) fn without_any_case(text: &str, word: &str) -> Option<String> {
+    without_matches(text, &text.to_ascii_lowercase(), &word.to_ascii_lowercase())
+}
+
+fn without_matches(text: &str, searched: &str, word: &str) -> Option<String> {
     let is_part = |byte: Option<&u8>| byte.is_some_and(|byte| is_word(*byte) || *byte == b'-');
     let bytes = text.as_bytes();
     let is_whole = |at: &usize| {
@@ -198,7 +212,7 @@ pub fn without_word(text: &str, word: &str) -> Option<String> {
     if word.is_empty() {
         return None;
     }
-    let found = text.match_indices(word).map(|(at, _)| at);
+    let found = searched.match_indices(word).map(|(at, _)| at);
     let found: Vec<usize> = found.filter(is_whole).collect();
     let (mut out, mut done) = (String::new(), 0);
     for at in &found {

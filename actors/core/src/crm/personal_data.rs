@@ -4,15 +4,16 @@
 
 use super::case::{Case, CaseContent};
 use super::journal::{ImportedChange, JournalEntry, SpareReason};
-use super::person::{Person, is_written, without_numbers, without_word};
+use super::person::{Person, is_written, without_any_case, without_numbers, without_word};
 use super::{Owed, Version, Versioned};
 use crate::acd::abandoned::is_same_number;
 use crate::acd::agent::AgentRow;
 use crate::call::LegRole;
 use crate::call::cdr::{CdrRow, record_of};
+use crate::conversation::ConversationRow;
 use crate::conversation::read::emails;
 use crate::encoding::{decode_row, encode_row, retold};
-use crate::ids::{CustomerId, Extension, TenantId};
+use crate::ids::{ClientName, CustomerId, Extension, TenantId};
 use crate::number::E164;
 use crate::operations::dead_letter::{DeadLetterRow, Delivery};
 use crate::operations::event::{EventRow, Value};
@@ -37,6 +38,9 @@ const DIGITS_GONE: usize = 4;
 const NAMES: [&str; 8] = [
     "tenant", "id", "kind", "customer", "client", "owner", "agent", "queue",
 ];
+
+/// The event fields that can quote what somebody wrote.
+const FREE_TEXT: [&str; 5] = ["text", "what", "error", "why", "reason"];
 
 /// The tables that are searched for a person, in this order: first the records of calls, since others follow from
 /// them, and last the events, among which are those of the search itself.
@@ -87,6 +91,8 @@ pub struct Traces<'a> {
     all: Vec<String>,
     /// Parts of the bytes of a record of a call, one of which is there if it speaks of the person.
     parts: Vec<Vec<u8>>,
+    /// The row is another client's, so only the customer ID is looked for.
+    is_foreign: bool,
 }
 
 impl<'a> Traces<'a> {
@@ -116,12 +122,87 @@ impl<'a> Traces<'a> {
             parts: own.iter().map(end).chain(ids).collect(),
             all: own.iter().cloned().chain(shared).collect(),
             own,
+            is_foreign: false,
         }
     }
 
     /// What the erasure does with a stored row.
     pub fn of(&self, rows: &dyn RowsRead, table: Table, key: &[u8], value: &[u8]) -> Trace {
-        tables::declaration(table).trace(self, &self.context(rows, key), value)
+        let (declared, at) = (tables::declaration(table), self.context(rows, key));
+        let mut trace = declared.trace(self, &at, value);
+        if trace != Trace::Stays
+            && let Some(foreign) = self.if_foreign(|| declared.client(&at, value))
+            && !declared.belongs_to(self, &at, value)
+        {
+            trace = declared.trace(&foreign, &at, value);
+        }
+        let rest = match &trace {
+            Trace::Goes => return trace,
+            Trace::Stays => value,
+            Trace::Becomes(rest) => rest.as_slice(),
+        };
+        let is_conversation = matches!(table, Table::Conversation | Table::ClosedConversation);
+        match is_conversation
+            .then(|| self.unlinked(&decode_row(rest)?))
+            .flatten()
+        {
+            Some(row) => Trace::Becomes(encode_row(&row)),
+            None => trace,
+        }
+    }
+
+    /// A third party's conversation without its link to the customer.
+    pub(crate) fn unlinked(&self, row: &ConversationRow) -> Option<ConversationRow> {
+        let is_linked =
+            row.tenant == *self.tenant && self.person.is_customer(row.customer.as_ref());
+        is_linked.then(|| ConversationRow {
+            customer: None,
+            ..row.clone()
+        })
+    }
+
+    /// The narrower search for a row of another client.
+    pub(crate) fn if_foreign(&self, client: impl FnOnce() -> Option<ClientName>) -> Option<Self> {
+        (!self.person.reaches(client)).then(|| Self {
+            own: Vec::new(),
+            all: Vec::new(),
+            parts: self.parts.clone(),
+            is_foreign: true,
+            ..*self
+        })
+    }
+
+    /// Free text without the person's numbers, addresses, name and IDs; `None` if it has none, and before level 3.
+    pub(crate) fn without_mention(&self, text: &str) -> Option<String> {
+        self.person.scope.as_ref()?;
+        let ids = self.person.ids().map(CustomerId::as_str).map(|id| {
+            // A plain word or number may as well be an agent or an extension.
+            let is_ambiguous = id.bytes().all(|byte| byte.is_ascii_digit())
+                || id.bytes().all(|byte| byte.is_ascii_alphabetic());
+            if is_ambiguous {
+                format!("customer {id}")
+            } else {
+                id.to_owned()
+            }
+        });
+        let names = self
+            .person
+            .emails
+            .iter()
+            .chain([&self.person.name])
+            .filter(|word| !self.is_foreign && word.len() > 1);
+        names
+            .cloned()
+            .chain(ids)
+            .fold(self.without(text), |changed, word| {
+                without_any_case(changed.as_deref().unwrap_or(text), &word).or(changed)
+            })
+    }
+
+    /// The reason for a rejection, which may quote its input.
+    fn without_quote(&self, text: &str) -> Option<String> {
+        self.without_mention(text)
+            .or_else(|| self.without_name(text, self.without(text)))
     }
 
     /// The context of the row at `key`.
@@ -133,14 +214,17 @@ impl<'a> Traces<'a> {
         }
     }
 
-    /// False for a CDR that is certainly not the person's, which saves decoding millions.
+    /// False for a row that is certainly not the person's, which saves decoding millions.
     pub(crate) fn may_own(&self, table: Table, value: &[u8]) -> bool {
         let occurs = |part: &Vec<u8>| {
             value
                 .windows(part.len())
                 .any(|place| place == part.as_slice())
         };
-        table != Table::Cdr || self.parts.iter().any(occurs)
+        let is_by_id = table == Table::ClosedConversation
+            && self.person.numbers.is_empty()
+            && self.person.emails.is_empty();
+        !(table == Table::Cdr || is_by_id) || self.parts.iter().any(occurs)
     }
 
     pub(crate) fn in_write_back(&self, at: &Context<'_>, value: &[u8]) -> Trace {
@@ -166,27 +250,31 @@ impl<'a> Traces<'a> {
         match crate::encoding::decode(value).ok() {
             Some(entry) => self.in_journal(at.rows, entry),
             // The reason why a line was rejected may quote it.
-            None => in_words(value, |text| self.without_name(text, self.without(text))).into(),
+            None => in_words(value, |text| self.without_quote(text)).into(),
         }
     }
 
     pub(crate) fn in_agent(&self, row: &AgentRow) -> Option<AgentRow> {
         let (person, mut work) = (self.person, row.workplace.clone());
+        let is_named = |text: &str| match person.scope {
+            Some(_) => self.without_mention(text).is_some(),
+            None => person.is_named_in(text),
+        };
         // The agent may still choose an outcome for the call.
         if let Some(last) = &mut work.last
-            && (person.is_customer(last.customer.as_ref()) || person.has(&last.number))
+            && person.had_talk(self.site, last)
         {
+            work.draft.take_if(|draft| draft.call == last.call);
             (last.number, last.name) = (String::new(), String::new());
             (last.customer, last.task) = (None, None);
         }
-        if let Some(help) = work
-            .help
-            .as_mut()
-            .filter(|help| person.is_named_in(&help.text))
-        {
+        if let Some(help) = work.help.as_mut().filter(|help| {
+            is_named(&help.text)
+                && person.reaches(|| self.site.client_of_queue(help.queue.as_ref()?).cloned())
+        }) {
             help.text.clear();
         }
-        work.messages.retain(|memo| !person.is_named_in(&memo.text));
+        work.messages.retain(|memo| !is_named(&memo.text));
         (row.tenant == *self.tenant && work != row.workplace).then(|| AgentRow {
             workplace: work,
             ..row.clone()
@@ -195,7 +283,9 @@ impl<'a> Traces<'a> {
 
     pub(crate) fn in_spending(&self, row: &SpendingRow) -> Option<SpendingRow> {
         let mut erased = row.clone();
-        erased.hits.retain(|hit| !self.person.has(&hit.to));
+        erased
+            .hits
+            .retain(|hit| self.is_foreign || !self.person.has(&hit.to));
         (row.tenant == *self.tenant && erased.hits.len() < row.hits.len()).then_some(erased)
     }
 
@@ -216,7 +306,9 @@ impl<'a> Traces<'a> {
     /// A text that has changed already, or not, without the name of the person as well.
     fn without_name(&self, text: &str, changed: Option<String>) -> Option<String> {
         let present = changed.as_deref().unwrap_or(text);
-        without_word(present, &self.person.name).or(changed)
+        without_word(present, &self.person.name)
+            .filter(|_| !self.is_foreign)
+            .or(changed)
     }
 
     fn is_customer(&self, id: &str) -> bool {
@@ -450,7 +542,7 @@ impl<'a> Traces<'a> {
     /// A dead letter without the person; `None` if it has no trace of them.
     pub(crate) fn in_dead_letter(&self, row: &DeadLetterRow) -> Option<DeadLetterRow> {
         let mut erased = row.clone();
-        if let Some(reason) = self.without_name(&row.reason, self.without(&row.reason)) {
+        if let Some(reason) = self.without_quote(&row.reason) {
             erased.reason = reason;
         }
         if let Delivery::Event { event, .. } = &mut erased.delivery
@@ -470,6 +562,7 @@ impl<'a> Traces<'a> {
             Value::Text(text) => match name.as_str() {
                 "customer" => self.is_customer(text),
                 "others" => text.split(',').any(|id| self.is_customer(id)),
+                name if FREE_TEXT.contains(&name) && self.without_mention(text).is_some() => true,
                 _ => self.without(text).is_some(),
             },
             Value::Number(_) | Value::Absent => false,
@@ -489,6 +582,7 @@ impl<'a> Traces<'a> {
             let changed = match name.as_str() {
                 "customer" if self.is_customer(text) => Some(String::new()),
                 "others" => Some(others.collect::<Vec<_>>().join(",")),
+                name if FREE_TEXT.contains(&name) => self.without_quote(text),
                 _ => self.without_name(text, self.without(text)),
             };
             match changed {
@@ -506,6 +600,9 @@ impl<'a> Traces<'a> {
         let Some(mut row) = decode_row::<AuditRow>(value) else {
             return Trace::Stays;
         };
+        row.refused = row
+            .refused
+            .map(|text| self.without_mention(&text).unwrap_or(text));
         // Other things, such as queues and agents, may have the same id or name.
         let is_of_customers = row.what.contains("customer");
         let texts = [Some(&mut row.on), row.refused.as_mut()];

@@ -12,7 +12,13 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CdrRow.unowned_queues", 3),
     ("ChosenOutcome.credited_to", 3),
     ("RecordingRow.campaign_queue", 3),
+    ("EraseWish.original", 3),
+    ("EraseWish.shared_emails", 3),
+    ("ErasureRow.client", 3),
+    ("ErasureRow.original_id", 3),
+    ("ErasureRow.tables", 3),
     ("ImportRow.run", 3),
+    ("Person.scope", 3),
     ("MetaRow.restore_hold", 3),
 ];
 

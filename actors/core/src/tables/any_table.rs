@@ -101,7 +101,11 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> Declaration<R, K> {
     pub fn is_owned_by(&self, person: &Traces<'_>, at: &Context<'_>, row: &R) -> bool {
         match self.subject {
             Subject::None | Subject::Derived | Subject::Mentioned(_) => false,
-            Subject::Own(identity, _) => person.is_subject(at.rows, self.table, &identity(at, row)),
+            Subject::Own(identity, _) => {
+                person.is_subject(at.rows, self.table, &identity(at, row), &|| {
+                    self.client_of(at, row)
+                })
+            }
             Subject::Inherited(_) => {
                 self.inherit(at, row, |parent, at, value| {
                     parent.belongs_to(person, at, value)
@@ -226,7 +230,10 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
             let at = person.context(rows, &key);
             let new = match erasure {
                 Erasure::Delete if self.is_owned_by(person, &at, row) => None,
-                Erasure::Edit(edit) => Some(encode_row(&edit(person, row)?)),
+                Erasure::Edit(edit) => {
+                    let foreign = person.if_foreign(|| self.client_of(&at, row));
+                    Some(encode_row(&edit(foreign.as_ref().unwrap_or(person), row)?))
+                }
                 Erasure::Delete
                 | Erasure::Redact
                 | Erasure::WithParent

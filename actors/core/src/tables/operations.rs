@@ -73,11 +73,21 @@ pub const BLOB: Declaration<()> = Declaration::system(Table::Blob, 1, Key::Raw(|
 pub const PROGRESS: Declaration<ProgressRow, Of<Duty>> =
     Declaration::system(Table::Progress, 1, Key::memory(ProgressRow::key));
 
-pub const ALARM: Declaration<Condition, (String, String)> = Declaration::system(
-    Table::Alarm,
-    2,
-    Key::memory(|row: &Condition| (row.code.clone(), row.key.clone())),
-);
+pub const ALARM: Declaration<Condition, (String, String)> = Declaration {
+    table: Table::Alarm,
+    level: 2,
+    contents: "Active alarms, with the text of help requests",
+    key: Key::memory(|row: &Condition| (row.code.clone(), row.key.clone())),
+    client: Client::None,
+    subject: Subject::Mentioned(Erasure::Edit(|person, row| {
+        Some(Condition {
+            what: person.without_mention(&row.what)?,
+            ..row.clone()
+        })
+    })),
+    parent: None,
+    retention: Retention::Until("cleared"),
+};
 
 pub const ACKNOWLEDGEMENT: Declaration<AcknowledgementRow, String> = Declaration::system(
     Table::Acknowledgement,
@@ -250,7 +260,7 @@ fn event_client(at: &Context<'_>, row: &EventRow) -> Option<ClientName> {
     };
     field("client")
         .map(ClientName::from)
+        .or_else(of_call)
         .or_else(|| at.queue_client(&field("queue")?.into()))
         .or_else(|| at.campaign_client(&field("campaign")?.into()))
-        .or_else(of_call)
 }

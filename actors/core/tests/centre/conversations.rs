@@ -2,6 +2,7 @@
 
 mod fax;
 mod messages;
+mod ownership;
 mod routing;
 
 use proptest::prelude::*;

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use strowger_core::call::cdr::CdrRow;
 use strowger_core::cluster::host::Host;
 use strowger_core::crm::case::{CaseChange, NewCase};
+use strowger_core::crm::erasure::OriginalErasure;
 use strowger_core::crm::personal_data::{Trace, Traces, searched};
 use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::crm::{Content, ErasePortion, EraseWish, ErasureRow, FoundRow};
+use strowger_core::crm::{Content, ErasePortion, EraseWish, ErasureRow, FoundRow, Person};
 use strowger_core::ids::{CallId, CustomerId, ErasureId, NodeId, QueueName, RecordingId};
 use strowger_core::outbound::task::NewTask;
 use strowger_core::ports::{RowsRead, Table};
@@ -18,6 +19,7 @@ use strowger_core::state::command::{
     Action, Command, CrmChange, Given, RecordingChange, Refusal, Reply, TaskChange,
 };
 use strowger_core::state::decode_row;
+use strowger_core::time::TimeMs;
 
 use crate::crm::{LEE, crm, profile, put};
 use crate::harness::{World, refusal, tenant};
@@ -79,11 +81,11 @@ pub fn begins(world: &mut World, customer: Option<&str>, number: Option<&str>) -
         .iter()
         .any(|(key, _)| key.ends_with(b"erased people"));
     let wish = EraseWish {
-        email: None,
         customer: customer.map(CustomerId::from),
         number: number.map(|number| number.parse().expect("a number")),
         marks: vec![[7; 16]],
         key: if has_key { Vec::new() } else { vec![1] },
+        ..EraseWish::default()
     };
     crm(world, CrmChange::Erase(wish))
 }
@@ -135,6 +137,27 @@ pub fn goes_on(world: &mut World, id: ErasureId) {
     assert_eq!(crm(world, portion(id, &[], true)), Reply::Done);
 }
 
+/// Erases a customer, and checks the receipt against the preview.
+pub fn erase_as_previewed(world: &mut World, customer: &str) -> ErasureId {
+    let (tenant, rows) = (tenant(), &world.copy.rows);
+    let site = world.state(|state| Arc::clone(&state.sites[&tenant].site));
+    let known = read_customer(rows, &tenant, &customer.into()).expect("a customer");
+    let mut preview = Traces::new(&tenant, &site, &Person::scoped(rows, &known, &[]))
+        .preview(rows)
+        .erased;
+    crate::tables::assert_as_declared(&world.copy, "before the erasure");
+    let id = begun(begins(world, Some(customer), None));
+    goes_on(world, id);
+    crate::tables::assert_as_declared(&world.copy, "after the erasure");
+    let mut receipt = erasure(world, id).tables;
+    // The erasure also redacts its own events.
+    let [expected, events] =
+        [&mut preview, &mut receipt].map(|all| all.remove("event").unwrap_or_default().redacted);
+    assert!(expected < events);
+    assert_eq!(receipt, preview);
+    id
+}
+
 fn erasure(world: &World, id: ErasureId) -> ErasureRow {
     world.state(|state| state.erasures[&id].clone())
 }
@@ -156,7 +179,7 @@ fn naming(world: &World, wanted: &[&[u8]]) -> Vec<(Table, String)> {
 }
 
 /// Fails if one of these texts stands in any row.
-fn is_unnamed(world: &World, wanted: &[&[u8]]) {
+pub fn is_unnamed(world: &World, wanted: &[&[u8]]) {
     let found = naming(world, wanted);
     assert!(found.is_empty(), "{found:?}");
 }
@@ -218,8 +241,7 @@ fn no_row_names_somebody_who_was_erased() {
     assert_eq!(kept, (1, 1, 1, 1), "she is everywhere");
 
     let (before, figures) = (world.cdrs(), world.figure("support"));
-    let id = begun(begins(&mut world, Some(ID), None));
-    goes_on(&mut world, id);
+    let id = erase_as_previewed(&mut world, ID);
     let number: u64 = ANNA[1..].parse().expect("digits");
     let wanted: [&[u8]; 6] = [
         ID.as_bytes(),
@@ -511,4 +533,52 @@ fn erasure_is_over_when_every_node_has_confirmed_it() {
     ] {
         assert_eq!(wiped(node, upto), wanted, "node {node}");
     }
+}
+
+#[test]
+fn help_requests_and_command_errors_lose_the_name_and_id() {
+    let mut world = world();
+    let (agent, text) = (agent_key("amy").1, "ANNA QUILL is shouting".to_owned());
+    assert_eq!(world.act(Action::Help { agent, text }), Reply::Done);
+    let change = CrmChange::Put {
+        profile: profile(ID, &[]),
+        expected: Some(9),
+    };
+    let reply = world.propose(Command::Crm {
+        id: "stale".to_owned(),
+        tenant: tenant(),
+        change,
+    });
+    assert!(refusal(&reply).to_string().contains(ID));
+    erase_as_previewed(&mut world, ID);
+    is_unnamed(&world, &[b"QUILL", ID.as_bytes()]);
+}
+
+#[test]
+fn reapplied_erasure_keeps_its_id_requester_and_client() {
+    let mut world = world();
+    let original = OriginalErasure {
+        id: ErasureId(7),
+        asked_at: TimeMs(5),
+        by: "sue".to_owned(),
+        client: Some("acme".into()),
+    };
+    let wish = EraseWish {
+        number: LEE.parse().ok(),
+        marks: vec![[7; 16]],
+        key: vec![1],
+        original: Some(Box::new(original.clone())),
+        ..EraseWish::default()
+    };
+    let id = begun(crm(&mut world, CrmChange::Erase(wish)));
+    let row = erasure(&world, id);
+    assert_eq!(
+        (row.original_id, row.asked_at, row.by, row.client),
+        (
+            Some(original.id),
+            original.asked_at,
+            original.by,
+            original.client
+        )
+    );
 }

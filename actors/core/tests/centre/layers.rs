@@ -67,6 +67,8 @@ const LAYERS: &[(&str, &[&str])] = &[
             "cluster/rules/addresses",
             "conversation/rules/email_index",
             "conversation/rules/lanes",
+            "crm/inventory",
+            "crm/rules/erasure_receipt",
             "crm/rules/journal",
             "crm/rules/outbox",
             "crm/rules/records",

@@ -146,6 +146,9 @@ pub enum CustomerVerb {
         /// Skip confirmation and erase even if work is pending for this person; required without a terminal
         #[arg(long)]
         yes: bool,
+        /// Only count what would be erased, by table
+        #[arg(long, visible_alias = "preview")]
+        dry_run: bool,
     },
     /// Show erasure progress: node confirmations and backups that still hold the data. Fully confirmed erasures are
     /// limited to the latest 100
@@ -193,7 +196,15 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
             history(session, ops::customer_history(id), at.clone())
         }),
         CustomerVerb::Data { id, number, file } => gdpr::data(session, id, number, &file),
-        CustomerVerb::Erase { id, number, yes } => gdpr::erase(session, id, number, yes),
+        CustomerVerb::Erase {
+            id,
+            number,
+            dry_run: true,
+            ..
+        } => gdpr::preview(session, id, number),
+        CustomerVerb::Erase {
+            id, number, yes, ..
+        } => gdpr::erase(session, id, number, yes),
         CustomerVerb::Erasures => gdpr::erasures(session),
         CustomerVerb::Copies => session.list(ops::customer_copies(), &shape::COPY),
         CustomerVerb::Copy { name } => {

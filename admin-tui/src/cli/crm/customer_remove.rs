@@ -16,9 +16,11 @@ pub fn run(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
         let cases = open_cases(session, id)?;
         let question = match &cases {
             Some(cases) => format!(
-                "{person}\nOpen cases:\n{cases}\nDelete this customer, these open cases and all their records?"
+                "{person}\nOpen cases:\n{cases}\nDelete this customer, these open cases and all their records and conversations?"
             ),
-            None => format!("{person}\nDelete this customer and all their records?"),
+            None => {
+                format!("{person}\nDelete this customer and all their records and conversations?")
+            }
         };
         if !is_somebody_there() {
             warning = cases;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde_json::Value;
-use strowger_api::{Erasure, ErasureWish, ops};
+use strowger_api::{ErasedTable, Erasure, ErasureWish, ops};
 
 use crate::cli::confirm::{agreed, is_somebody_there, people};
 use crate::cli::listing::tell_of_cut;
@@ -58,6 +58,66 @@ pub fn erase(
     show(session, vec![begun])
 }
 
+/// Shows what an erasure would do.
+pub fn preview(
+    session: &Session,
+    customer: Option<String>,
+    number: Option<String>,
+) -> Result<Exit, Failure> {
+    let query = [("customer", customer), ("number", number)];
+    let client = session.client.clone().patient(limits::FULL_SCAN_TIMEOUT);
+    let request = ops::customer_erasure_preview().params(&query);
+    if session.output != Output::Table {
+        let preview: Value = client.call(request.json())?;
+        return match preview["tables"].as_array() {
+            Some(tables) if session.output == Output::Csv => {
+                session.print(&render::list(Output::Csv, &shape::ERASED_TABLE, tables))
+            }
+            _ => session.one(&shape::ERASED_TABLE, &preview),
+        };
+    }
+    let preview = client.call(request)?;
+    let mut lines = vec!["dry run: nothing was erased".to_owned()];
+    lines.extend(
+        preview
+            .tables
+            .iter()
+            .map(|table| row_counts(table, "would be ")),
+    );
+    lines.extend(
+        preview
+            .retained
+            .iter()
+            .map(|(table, rows)| format!("    {table}: {rows} would be retained")),
+    );
+    if lines.len() == 1 {
+        lines.push("  no data found".to_owned());
+    }
+    lines.extend(
+        preview
+            .open
+            .iter()
+            .map(|what| format!("  open item: {what}")),
+    );
+    lines.extend(
+        preview
+            .elsewhere
+            .iter()
+            .map(|what| format!("  manual action required: {what}")),
+    );
+    session.print(&clean_lines(&lines.join("\n")))
+}
+
+fn row_counts(table: &ErasedTable, tense: &str) -> String {
+    let counts = [(table.deleted, "deleted"), (table.redacted, "redacted")]
+        .into_iter()
+        .filter(|(rows, _)| *rows > 0);
+    let counts: Vec<String> = counts
+        .map(|(rows, what)| format!("{rows} {tense}{what}"))
+        .collect();
+    format!("    {}: {}", table.table, counts.join(", "))
+}
+
 /// Lists erasures.
 pub fn erasures(session: &Session) -> Result<Exit, Failure> {
     let rows = session.client.call(ops::customer_erasures().json_items())?;
@@ -109,6 +169,12 @@ fn words(one: &Erasure) -> String {
             one.recordings, one.messages, one.calls
         ),
     });
+    lines.extend(one.tables.iter().map(|table| row_counts(table, "")));
+    lines.extend(
+        one.original_id
+            .iter()
+            .map(|id| format!("  reapplied after a restore; originally {id}")),
+    );
     match &one.confirmed_at {
         Some(at) => lines.push(format!("  logs and disks: purged on all nodes {at}")),
         None => lines.push(format!("  logs and disks: {}", disks(one))),

@@ -25,9 +25,9 @@ operations! {
     /// Partially updates a customer.
     customer_edit(id): PATCH "/v1/customers/{id}" body(CustomerPatch) -> Customer,
         "customer edit" [All, No, No], Standard, errors [400, 404, 409];
-    /// Deletes a customer with their timeline, records, cases and history. CDRs are retained.
+    /// Deletes a customer with their timeline, records, cases, conversations and history. CDRs are retained.
     customer_remove(id): DELETE "/v1/customers/{id}" -> _,
-        "customer remove" [All, No, No], Standard, errors [404];
+        "customer remove" [All, No, No], Untimed, errors [404];
     /// Merges a customer into another, moving numbers, contacts, records, cases, campaign tasks and history. The
     /// target's field values take precedence; the source fills empty fields.
     customer_merge(id): POST "/v1/customers/{id}/merge" body(MergeWish) -> CustomerMerge,
@@ -142,6 +142,9 @@ operations! {
     /// within a day from all nodes' disks. CDRs are anonymised.
     customer_erase(): POST "/v1/erasures" body(ErasureWish) -> Erasure,
         "customer erase" [No, No, No], Standard, errors [400, 404, 409, 503];
+    /// Counts what an erasure would change, by table. It scans all personal data, which may take minutes.
+    customer_erasure_preview(): GET "/v1/erasures/preview" query(PersonQuery) -> ErasurePreview,
+        "customer erase preview" [No, No, No], Untimed, errors [400, 404, 503];
     /// Lists erasures, newest first: all that await a node's confirmation, and the last 100 others.
     customer_erasures(): GET "/v1/erasures" -> [Erasure],
         "customer erasures" [All, No, No], Standard;

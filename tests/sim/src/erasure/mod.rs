@@ -49,10 +49,9 @@ pub fn request(sim: &Sim) {
             on: customer.to_string(),
             command: Box::new(of_crm(CrmChange::Erase(EraseWish {
                 customer: Some(customer),
-                number: None,
-                email: None,
                 marks: vec![[0; 16]],
                 key: if has_key { Vec::new() } else { vec![1] },
+                ..EraseWish::default()
             }))),
         }))
     });

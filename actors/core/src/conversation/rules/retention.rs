@@ -2,7 +2,6 @@
 
 use crate::conversation::{ConversationRow, MessageId, keys, read};
 use crate::crm::Person;
-use crate::crm::case::read_case;
 use crate::crm::personal_data::Traces;
 use crate::ids::{AttachmentId, InteractionId, TenantId};
 use crate::limits;
@@ -74,14 +73,9 @@ impl State {
         writer.delete(Table::ClosedConversation, &keys::closed(id));
     }
 
-    /// Deletes a conversation for an erasure. Its case goes too, unless it names a customer or a number: it has the
-    /// subject and the note, and nothing else links it to the person.
+    /// Deletes a conversation for an erasure, with its anonymous case.
     pub(crate) fn erase_conversation(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
-        if let Some(case) = row.case.and_then(|id| read_case(rows, &row.tenant, id))
-            && row.opened_case
-            && case.content.customer.is_none()
-            && case.content.number.is_none()
-        {
+        if let Some(case) = read::anonymous_case(&*rows, row) {
             self.remove_case(rows, &case);
         }
         self.delete_conversation(rows, row);
@@ -105,6 +99,14 @@ impl State {
         for row in theirs.cloned().collect::<Vec<_>>() {
             self.erase_conversation(rows, &row);
             self.conversation_event("interaction.deleted", &row, []);
+        }
+        let unlinked = self
+            .conversations
+            .values()
+            .filter_map(|row| traces.unlinked(row));
+        for row in unlinked.collect::<Vec<_>>() {
+            self.save_conversation(rows, row);
+            self.count_erased(Table::Conversation).redacted += 1;
         }
     }
 

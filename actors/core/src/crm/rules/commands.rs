@@ -44,8 +44,14 @@ impl State {
                 self.sort_step(rows, tenant, (site_version, step))
             }
             CrmChange::Task(change) => self.change_tasks(rows, tenant, change),
-            CrmChange::Erase(wish) => self.begin_erasure(rows, tenant, wish),
-            CrmChange::EraseOn(portion) => self.erase_on(rows, tenant, portion),
+            CrmChange::Erase(wish) => self.with_receipt(rows, None, |state, rows| {
+                state.begin_erasure(rows, tenant, wish)
+            }),
+            CrmChange::EraseOn(portion) => {
+                self.with_receipt(rows, Some(portion.erasure), |state, rows| {
+                    state.erase_on(rows, tenant, portion)
+                })
+            }
             CrmChange::Draft(agent, draft) => {
                 self.keep_draft(rows, &(tenant.clone(), agent), *draft)
             }

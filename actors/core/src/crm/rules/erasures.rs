@@ -12,7 +12,8 @@ use crate::acd::callback::CallbackRow;
 use crate::acd::last_contact::contact_key;
 use crate::call::cdr::{CdrRow, record_of};
 use crate::crm::customer::{customers_with, index_rows, read_customer};
-use crate::crm::erasure::ErasedCounts;
+use crate::crm::erasure::{ErasedCounts, Receipt};
+use crate::crm::ownership::PersonScope;
 use crate::crm::personal_data::{Trace, Traces};
 use crate::crm::{Case, Customer, ErasePortion, EraseWish, ErasureRow, FoundRow, Person, keys};
 use crate::ids::{CallId, ErasureId, RecordingId, TenantId};
@@ -47,17 +48,31 @@ impl Reply {
 
 /// The person whom somebody wants to be erased.
 fn wanted(
-    rows: &(impl RowsRead + ?Sized),
+    rows: &dyn RowsRead,
     tenant: &TenantId,
     wish: &EraseWish,
+    is_scoped: bool,
 ) -> Result<Person, Refusal> {
     if let Some(id) = &wish.customer {
         let known = read_customer(rows, tenant, id);
         let known = known.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?;
-        return Ok(Person::of(rows, &known));
+        return Ok(match is_scoped {
+            true => Person::scoped(rows, &known, &wish.shared_emails),
+            false => Person::of(rows, &known),
+        });
     }
+    let scope = is_scoped.then(|| PersonScope {
+        client: wish
+            .original
+            .as_ref()
+            .and_then(|original| original.client.clone()),
+        ..PersonScope::default()
+    });
     if let Some(address) = &wish.email {
-        return Ok(Person::with_email(address));
+        return Ok(Person {
+            scope,
+            ..Person::with_email(address)
+        });
     }
     let number = wish.number;
     let number = number.ok_or_else(|| Refusal::Conflict("nobody is named".to_owned()))?;
@@ -67,7 +82,10 @@ fn wanted(
             let what = format!("{number} belongs to the customer {id}: erase that one");
             Err(Refusal::Conflict(what))
         }
-        None => Ok(Person::at(number)),
+        None => Ok(Person {
+            scope,
+            ..Person::at(number)
+        }),
     }
 }
 
@@ -94,12 +112,12 @@ impl State {
             let key = std::mem::take(&mut wish.key);
             self.writer(rows).put_bytes(Table::Secret, &secret, key);
         }
-        let mut person = wanted(&*rows, tenant, &wish)?;
+        let mut person = wanted(&*rows, tenant, &wish, self.has_level(3))?;
         let has_channels = !self.accounts.is_empty()
             || self
                 .site(tenant)
                 .is_some_and(|site| !site.accounts.is_empty());
-        if !has_channels && wish.email.is_none() {
+        if !has_channels && wish.email.is_none() && !self.has_level(3) {
             // Feature level 1 has neither, and must not store addresses in the erasure.
             person.emails.clear();
         }
@@ -127,11 +145,22 @@ impl State {
             ErasureId(self.mint()),
             self.forget_in_memory(rows, tenant, &person),
         );
+        let (original_id, asked_at, by) = match wish.original {
+            Some(original) => (Some(original.id), original.asked_at, original.by),
+            None => (
+                None,
+                self.meta.now,
+                self.batch.author.clone().unwrap_or_default(),
+            ),
+        };
         self.erasures.insert(ErasureRow {
             id,
             tenant: tenant.clone(),
-            asked_at: self.meta.now,
-            by: self.batch.author.clone().unwrap_or_default(),
+            asked_at,
+            by,
+            original_id,
+            client: person.client().cloned(),
+            tables: Receipt::new(),
             marks: wish.marks,
             person: Some(person),
             is_card_gone: false,
@@ -295,7 +324,11 @@ impl State {
         let names: Vec<String> = numbers.chain(customers).collect();
         for period in 0..PERIODS {
             let at = self.meta.now.before(period * limits::RESOLVED_MS);
-            for queue in site.queues.keys() {
+            for queue in site
+                .queues
+                .keys()
+                .filter(|queue| person.reaches(|| site.client_of_queue(queue).cloned()))
+            {
                 for name in &names {
                     let key = contact_key(at, tenant, queue, name);
                     if rows.get(Table::Contact, &key).is_some() {
@@ -335,6 +368,7 @@ impl State {
                     counts.others += 1;
                 }
                 Trace::Becomes(erased) => {
+                    self.count_erased(table).redacted += 1;
                     if table == Table::Customer {
                         self.rename(rows, &value, &erased);
                     }
@@ -418,6 +452,7 @@ impl State {
             // A mailbox lists no message without sound.
             if let Some(key) = self.message(id).map(MessageRow::key) {
                 self.drop_message(&key);
+                self.count_erased(Table::Message).deleted += 1;
             }
         }
         Some(!row.is_held)
@@ -438,6 +473,9 @@ impl State {
                 _ => {}
             }
             for (old, new) in declared.traces_in_memory(&traces, self, rows) {
+                let counts = self.count_erased(table);
+                counts.deleted += u64::from(new.is_none());
+                counts.redacted += u64::from(new.is_some());
                 if table == Table::Callback
                     && let Some(row) = decode_row::<CallbackRow>(&old)
                 {
@@ -448,6 +486,11 @@ impl State {
                 {
                     self.drop_message(&row.key());
                     messages += 1;
+                    for audio in [Table::Recording, Table::Transcript] {
+                        if rows.get(audio, &row.id.0.to_be_bytes()).is_some() {
+                            self.count_erased(audio).deleted += 1;
+                        }
+                    }
                 } else {
                     declared.replace_in_memory(self, &old, new.as_deref());
                 }
@@ -461,7 +504,12 @@ impl State {
     fn forget_places(&mut self, tenant: &TenantId, person: &Person) {
         let is_theirs = |of: &TenantId, number: &str| of == tenant && person.has(number);
         let is_place = |deadline: &Deadline| match deadline {
-            Deadline::Place(of, _, number) => is_theirs(of, number),
+            Deadline::Place(of, queue, number) => {
+                is_theirs(of, number)
+                    && !self
+                        .places
+                        .contains_key(&(of.clone(), queue.clone(), number.clone()))
+            }
             _ => false,
         };
         let deadlines = self.deadlines.iter().filter(|(_, one)| is_place(one));

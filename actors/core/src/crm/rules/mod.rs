@@ -9,6 +9,7 @@ pub(crate) mod confirm;
 pub(crate) mod connector;
 pub(crate) mod contacts;
 pub mod customers;
+mod erasure_receipt;
 pub mod erasures;
 pub mod import_dnc;
 pub(crate) mod journal;

@@ -4,7 +4,7 @@
 //! A value that cannot be read is a broken invariant of this program or of its disk,
 //! never input from outside.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -116,6 +116,8 @@ pub(crate) struct Batch {
     pub(crate) erases: bool,
     /// The person of whom the command being applied has erased the last row.
     pub(crate) forgotten: Option<Person>,
+    /// What the command being applied has erased.
+    pub(crate) erased: BTreeMap<Table, crate::crm::erasure::RowCounts>,
 }
 
 /// Whether this program can read a stored row. Loading skips a row that it cannot read, so a

@@ -338,8 +338,7 @@ fn erasure_follows_a_merge_and_finds_unlinked_conversations() {
         [Some("lee".into()), Some("lee".into())]
     );
     let other = send(&mut world, EMAIL, "other@example.org").conversation;
-    let id = erasure::begun(erasure::begins(&mut world, Some("lee"), None));
-    erasure::goes_on(&mut world, id);
+    erasure::erase_as_previewed(&mut world, "lee");
     act(&mut world, other, "", Act::Delete);
     assert_eq!(rows_of(&world.copy.rows, &TABLES), Vec::new());
 }
@@ -367,21 +366,20 @@ fn erasure_deletes_the_case_of_an_unidentified_sender() {
     lee.fields
         .insert("email".to_owned(), "lee@example.org".to_owned());
     put(&mut world, lee);
-    let id = erasure::begun(erasure::begins(&mut world, Some("lee"), None));
-    erasure::goes_on(&mut world, id);
+    erasure::erase_as_previewed(&mut world, "lee");
     assert!(read_case(&world.copy.rows, &tenant(), case).is_none());
 }
 
 #[test]
 fn erasure_searches_for_addresses_before_the_first_message() {
-    for (mut world, expected) in [(staffed(&["amy"]), 1), (World::at_work(&["amy"]), 0)] {
+    for mut world in [staffed(&["amy"]), World::at_work(&["amy"])] {
         let mut lee = profile("lee", &[]);
         lee.fields
             .insert("email".to_owned(), "lee@example.org".to_owned());
         put(&mut world, lee);
         let id = erasure::begun(erasure::begins(&mut world, Some("lee"), None));
         let person = world.state(|state| state.erasures[&id].person.clone());
-        assert_eq!(person.expect("in progress").emails.len(), expected);
+        assert_eq!(person.expect("in progress").emails.len(), 1);
     }
 }
 

@@ -311,6 +311,7 @@ pub async fn remove(
     Path(id): Path<String>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let customer = CustomerId::from(id.as_str());
+    super::gdpr::delete_conversations(&context, customer.clone()).await?;
     loop {
         let customer = customer.clone();
         if propose(&context, None, CrmChange::Delete { customer }).await? != Reply::More {

@@ -10,10 +10,13 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api as api;
 use strowger_api::ops::PersonQuery;
-use strowger_core::conversation::read::{customers_at, is_with};
+use strowger_core::conversation::read::customers_at;
+use strowger_core::conversation::{ConversationAction, ConversationChange};
 use strowger_core::crm::case::{CaseList, Search, find_cases};
 use strowger_core::crm::field::is_email;
 use strowger_core::crm::merge::present_id;
+use strowger_core::crm::ownership::own_emails;
+use strowger_core::crm::personal_data::Traces;
 use strowger_core::crm::rules::customers::{customers_with, read_customer};
 use strowger_core::crm::{EraseWish, ErasureRow, Person, keys};
 use strowger_core::encoding::{encode, retold};
@@ -23,9 +26,13 @@ use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::access::Role;
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, CrmChange, Reply};
-use strowger_core::state::{State as Centre, decode_row};
+use strowger_core::state::decode_row;
+use strowger_core::tables::acd::CALLBACK;
+use strowger_core::tables::conversations::CONVERSATION;
+use strowger_core::tables::crm::CASE;
+use strowger_core::tables::pbx::MESSAGE;
 use strowger_dialplan::{directory, numbering};
-use strowger_gdpr::export::Subject;
+use strowger_gdpr::subject::{Subject, conversations_of, unindexed_shared_emails};
 use strowger_platform::erasure_marks::MarksKey;
 use strowger_platform::fault::{Fault, code};
 use strowger_service::commit::{applied, commit, note, unexpected};
@@ -33,22 +40,34 @@ use strowger_service::crm::customers::{bad, desk, filled, reading};
 use strowger_service::error::{Body, Refused};
 use strowger_service::security::principal::{Bearer, about};
 use strowger_service::{NodeContext, view};
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::limits;
 
 type Shared = State<Arc<NodeContext>>;
 
-/// Finds the person whom somebody has named.
-async fn find(context: &NodeContext, whom: PersonQuery) -> Result<Subject, Refused> {
+/// Finds the person whom somebody has named. An erasure is scoped only from feature level 3.
+async fn find(
+    context: &NodeContext,
+    whom: PersonQuery,
+    is_scoped: bool,
+) -> Result<Subject, Refused> {
     let (tenant, site) = desk(context)?;
     let (customer, number) = (filled(whom.customer), filled(whom.number));
-    let person = match (customer, number) {
+    let has_conversations = !context.state.read().accounts.is_empty();
+    let mut person = match (customer, number) {
         (Some(id), None) => {
             about(&id);
             let (of, customer) = (tenant.clone(), CustomerId::from(id.as_str()));
             let found = reading(context, move |rows| {
                 let found = read_customer(rows, &of, &present_id(rows, &of, customer))?;
-                Some(Person::of(rows, &found))
+                Some(match (is_scoped, has_conversations) {
+                    (true, true) => {
+                        Person::scoped(rows, &found, &unindexed_shared_emails(rows, &found))
+                    }
+                    (true, false) => Person::scoped(rows, &found, &[]),
+                    (false, _) => Person::of(rows, &found),
+                })
             });
             let found = found.await?;
             found.ok_or_else(|| Refused::not_found(format!("customer {id}")))?
@@ -78,6 +97,9 @@ async fn find(context: &NodeContext, whom: PersonQuery) -> Result<Subject, Refus
             return Err(bad(what));
         }
     };
+    if is_scoped {
+        person.scope.get_or_insert_default();
+    }
     Ok(Subject {
         tenant,
         site,
@@ -96,7 +118,9 @@ async fn by_email(context: &NodeContext, address: String) -> Result<Person, Refu
     }
     let person = Person::with_email(&address);
     match reading(context, move |rows| {
-        customers_at(rows, &tenant, &address).pop()
+        customers_at(rows, &tenant, &address)
+            .into_iter()
+            .find(|one| own_emails(&one.profile).contains(&address.to_lowercase()))
     })
     .await?
     {
@@ -117,16 +141,8 @@ pub async fn data(
         // The file would lack what it is for.
         return Err(context.forbid(&bearer, "has no access to unmasked numbers"));
     }
-    let subject = find(&context, whom).await?;
-    let place = Arc::clone(&context.person_files).try_acquire_owned();
-    let place = place.map_err(|_| {
-        let what = "too many personal data exports are running on this node";
-        Fault::new(
-            code::BUSY,
-            what,
-            "wait for them to finish, or try another node",
-        )
-    })?;
+    let subject = find(&context, whom, true).await?;
+    let place = scan_permit(&context)?;
     note(&context).await?;
     let (pieces, producer) = strowger_gdpr::export::begin(context, subject, place);
     let headers = [
@@ -140,37 +156,108 @@ pub async fn data(
         .into_response())
 }
 
-/// Things that are still to be done for a person, in words.
-fn open(centre: &Centre, subject: &Subject) -> Vec<String> {
-    let (own, person) = (&subject.tenant, &subject.person);
-    let calls = centre.calls.values();
-    let calls = calls.filter(|call| call.tenant == *own && person.is_in(call));
-    let callbacks = centre
-        .callbacks
-        .values()
-        .filter(|row| row.tenant == *own && person.is(row.customer.as_ref(), &row.from));
-    let unheard = centre.messages.values().filter(|row| {
-        let is_theirs = row.tenant == *own && person.is(row.customer.as_ref(), &row.from);
-        is_theirs && row.is_message() && row.heard_at.is_none()
-    });
-    let calls = calls.map(|call| format!("{} is in progress", call.id));
-    let callbacks = callbacks.map(|row| format!("{} has a pending callback", row.queue));
-    let unheard = unheard.map(|row| format!("unheard voicemail in {}", row.mailbox));
-    calls.chain(callbacks).chain(unheard).collect()
+fn scan_permit(context: &NodeContext) -> Result<OwnedSemaphorePermit, Fault> {
+    Arc::clone(&context.person_files)
+        .try_acquire_owned()
+        .map_err(|_| {
+            let what = "too many personal data exports are running on this node";
+            Fault::new(
+                code::BUSY,
+                what,
+                "wait for them to finish, or try another node",
+            )
+        })
 }
 
-fn open_conversations(context: &NodeContext, subject: &Subject) -> Vec<String> {
-    let (rows, state) = (context.cluster.rows(), context.state.read());
-    let theirs = state
-        .conversations
-        .values()
-        .filter(|row| is_with(&*rows, row, &subject.person));
-    theirs.map(|row| format!("{} is open", row.id)).collect()
+pub async fn preview(
+    State(context): Shared,
+    Query(whom): Query<PersonQuery>,
+) -> Result<Json<api::ErasurePreview>, Refused> {
+    let is_scoped = context.state.read().has_level(3);
+    let subject = Arc::new(find(&context, whom, is_scoped).await?);
+    let permit = scan_permit(&context)?;
+    let open = open_items(&context, Arc::clone(&subject)).await?;
+    reading(&context, move |rows| {
+        let preview = subject.traces().preview(rows);
+        drop(permit);
+        Json(api::ErasurePreview {
+            tables: view::crm::erased_tables(&preview.erased),
+            retained: preview.retained,
+            open,
+            elsewhere: elsewhere(&subject.site, &subject.person),
+        })
+    })
+    .await
+}
+
+/// Deletes the conversations that only the customer's ID could find again.
+pub(super) async fn delete_conversations(
+    context: &NodeContext,
+    id: CustomerId,
+) -> Result<(), Refused> {
+    let (tenant, site) = desk(context)?;
+    let linked = reading(context, move |rows| {
+        let mut person = Person::scoped(rows, &read_customer(rows, &tenant, &id)?, &[]);
+        (person.numbers, person.emails) = (Vec::new(), Vec::new());
+        Some(conversations_of(
+            rows,
+            &Traces::new(&tenant, &site, &person),
+        ))
+    });
+    for row in linked.await?.unwrap_or_default() {
+        let change = Box::new(ConversationChange::Act {
+            id: row.id,
+            agent: None,
+            action: ConversationAction::Delete,
+        });
+        commit(
+            context,
+            &Command::Conversation {
+                tenant: row.tenant,
+                change,
+            },
+            limits::COMMIT_DEADLINE,
+        )
+        .await?;
+    }
+    Ok(())
+}
+
+/// Things that are still to be done for a person, in words.
+async fn open_items(context: &NodeContext, subject: Arc<Subject>) -> Result<Vec<String>, Refused> {
+    let shared = context.state.clone();
+    reading(context, move |rows| {
+        let (cases, traces, state) = (open_cases(rows, &subject), subject.traces(), shared.read());
+        let calls = state
+            .calls
+            .values()
+            .filter(|call| call.tenant == subject.tenant && subject.person.is_in(call));
+        let callbacks = state
+            .callbacks
+            .values()
+            .filter(|row| traces.owns(rows, &CALLBACK, row));
+        let unheard = state
+            .messages
+            .values()
+            .filter(|row| row.heard_at.is_none() && traces.owns(rows, &MESSAGE, row));
+        let conversations = state
+            .conversations
+            .values()
+            .filter(|row| traces.owns(rows, &CONVERSATION, row));
+        calls
+            .map(|call| format!("{} is in progress", call.id))
+            .chain(callbacks.map(|row| format!("{} has a pending callback", row.queue)))
+            .chain(unheard.map(|row| format!("unheard voicemail in {}", row.mailbox)))
+            .chain(cases)
+            .chain(conversations.map(|row| format!("{} is open", row.id)))
+            .collect()
+    })
+    .await
 }
 
 /// The cases that wait for a person, in words; of many, the first.
-fn open_cases(rows: &dyn RowsRead, tenant: &TenantId, person: &Person) -> Vec<String> {
-    let list = person.customer.clone();
+fn open_cases(rows: &dyn RowsRead, subject: &Subject) -> Vec<String> {
+    let (list, traces) = (subject.person.customer.clone(), subject.traces());
     let search = Search {
         lists: vec![list.map_or(CaseList::All, CaseList::Customer)],
         is_over: Some(false),
@@ -178,11 +265,8 @@ fn open_cases(rows: &dyn RowsRead, tenant: &TenantId, person: &Person) -> Vec<St
         look_at: limits::CASES_READ,
         ..Search::default()
     };
-    let found = find_cases(rows, tenant, &search, |case| {
-        let content = &case.content;
-        let number = content.number.filter(|_| content.customer.is_none());
-        let is_theirs = number.is_some_and(|number| person.numbers.contains(&number));
-        person.customer.is_some() || is_theirs
+    let found = find_cases(rows, &subject.tenant, &search, |case| {
+        traces.owns(rows, &CASE, case)
     });
     let cases = found.cases.iter();
     let cases = cases.map(|case| format!("{} ({}) is open", case.id, case.content.kind));
@@ -199,6 +283,20 @@ fn elsewhere(site: &Site, person: &Person) -> Vec<String> {
     }
     if person.customer.is_none() {
         return found;
+    }
+    let scope = person.scope.clone().unwrap_or_default();
+    for shared in person
+        .shared
+        .iter()
+        .map(ToString::to_string)
+        .chain(scope.shared_emails)
+    {
+        found.push(format!(
+            "{shared} is shared with another customer: its unlinked calls and conversations remain"
+        ));
+    }
+    for address in scope.third_parties {
+        found.push(format!("{address} counts as a third party's address: if it is this person's, erase it with --email"));
     }
     for name in site.copies.keys() {
         let what = format!(
@@ -220,14 +318,11 @@ pub async fn erase(
         customer: wish.customer,
         number: wish.number,
     };
-    let subject = find(&context, whom).await?;
+    let is_scoped = context.state.read().has_level(3);
+    let subject = Arc::new(find(&context, whom, is_scoped).await?);
     // The audit trail says that somebody was erased, and not whom.
     about("");
-    let mut open = open(&context.state.read(), &subject);
-    let (tenant, person) = (subject.tenant.clone(), subject.person.clone());
-    let cases = reading(&context, move |rows| open_cases(rows, &tenant, &person));
-    open.extend(cases.await?);
-    open.extend(open_conversations(&context, &subject));
+    let open = open_items(&context, Arc::clone(&subject)).await?;
     if !wish.sure && !open.is_empty() {
         let what = format!("this person has open items: {}", open.join("; "));
         let next = "resolve them first, or repeat the request with \"sure\" (--yes)";
@@ -278,6 +373,8 @@ async fn begin(context: &NodeContext, subject: &Subject) -> Result<ErasureId, Re
             .take(ERASURE_MARKS)
             .collect(),
         key: sealed,
+        shared_emails: person.scope.clone().unwrap_or_default().shared_emails,
+        original: None,
     };
     let command = Command::Crm {
         id: String::new(),

@@ -59,6 +59,7 @@ routes! {
     case_kinds => cases::kinds,
     customer_data => gdpr::data,
     customer_erase => gdpr::erase,
+    customer_erasure_preview => gdpr::preview,
     customer_erasures => gdpr::list,
     customer_copies => sync::list,
     customer_copy => sync::run,

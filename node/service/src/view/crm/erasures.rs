@@ -3,6 +3,7 @@
 use strowger_api as api;
 use strowger_core::cluster::host::KeptBackup;
 use strowger_core::crm::ErasureRow;
+use strowger_core::crm::erasure::Receipt;
 use strowger_core::ids::NodeId;
 use strowger_core::limits::DAY_MS;
 use strowger_core::state::State;
@@ -48,7 +49,19 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
             })
             .collect(),
         elsewhere: Vec::new(),
+        tables: erased_tables(&row.tables),
+        original_id: row.original_id.map(|id| id.to_string()),
     }
+}
+
+/// The counts of a receipt or a preview.
+pub fn erased_tables(receipt: &Receipt) -> Vec<api::ErasedTable> {
+    let tables = receipt.iter().map(|(table, counts)| api::ErasedTable {
+        table: table.clone(),
+        deleted: counts.deleted,
+        redacted: counts.redacted,
+    });
+    tables.collect()
 }
 
 /// The backups that were taken before the person was gone, oldest first.
@@ -146,6 +159,9 @@ mod tests {
             is_card_gone: true,
             searched: None,
             counts: ErasedCounts::default(),
+            tables: Default::default(),
+            client: None,
+            original_id: None,
             held: Vec::new(),
             gone_at: Some(TimeMs(DAY_MS / 2)),
             index: 7,

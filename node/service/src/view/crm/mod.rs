@@ -8,6 +8,6 @@ pub(crate) mod segmentation;
 
 pub use self::cases::{call_possible, case, case_counts, case_kinds, listed_case, product_title};
 pub use self::customers::{customer, history, import, interaction, merged_history, record};
-pub use self::erasures::erasure;
+pub use self::erasures::{erased_tables, erasure};
 pub use self::leads::products;
 pub use self::segmentation::{customer_segments, customer_steps, standing};

@@ -208,10 +208,14 @@ impl State {
             };
             let last = work.last.as_ref().filter(|last| last.call == draft.call);
             let was_there = last.is_some_and(|last| {
-                person.is_customer(last.customer.as_ref()) || person.has(&last.number)
+                self.site(tenant)
+                    .is_some_and(|site| person.had_talk(site, last))
             });
             let call = self.calls.get(&draft.call);
-            was_there || call.is_some_and(|call| person.is_in(call))
+            was_there
+                || call.is_some_and(|call| {
+                    person.is_in(call) && person.reaches(|| call.client.clone())
+                })
         };
         let agents = self.agents.iter();
         let agents = agents.filter(|(key, agent)| key.0 == *tenant && is_theirs(agent));

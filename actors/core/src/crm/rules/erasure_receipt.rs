@@ -1,0 +1,81 @@
+//! Counts what an erasure changes. Deletions are counted where they reach the rows, so no cascade is missed.
+
+use crate::crm::erasure::RowCounts;
+use crate::ids::ErasureId;
+use crate::ports::{Row, Rows, RowsRead, Table};
+use crate::state::State;
+use crate::state::command::{Refusal, Reply};
+use crate::tables::{self, PersonalData};
+
+impl State {
+    /// Runs a step of an erasure and adds to its receipt. The first step's reply has the ID.
+    pub(crate) fn with_receipt(
+        &mut self,
+        rows: &mut dyn Rows,
+        id: Option<ErasureId>,
+        step: impl FnOnce(&mut Self, &mut dyn Rows) -> Result<Reply, Refusal>,
+    ) -> Result<Reply, Refusal> {
+        let mut counting = CountingRows {
+            rows,
+            deleted: Vec::new(),
+        };
+        let reply = step(self, &mut counting);
+        for table in counting.deleted {
+            self.count_erased(table).deleted += 1;
+        }
+        let id = match reply {
+            Ok(Reply::Erasure { id }) => Some(id),
+            _ => id,
+        };
+        for (table, counts) in std::mem::take(&mut self.batch.erased) {
+            if self.has_level(3)
+                && let Some(row) = id.and_then(|id| self.erasures.get_mut(&id))
+            {
+                let total = row.tables.entry(table.name().to_owned()).or_default();
+                total.deleted += counts.deleted;
+                total.redacted += counts.redacted;
+            }
+        }
+        reply
+    }
+
+    /// For redactions, and for deletions that are written at the end of the entry.
+    pub(crate) fn count_erased(&mut self, table: Table) -> &mut RowCounts {
+        self.batch.erased.entry(table).or_default()
+    }
+}
+
+struct CountingRows<'a> {
+    rows: &'a mut dyn Rows,
+    deleted: Vec<Table>,
+}
+
+impl RowsRead for CountingRows<'_> {
+    fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>> {
+        self.rows.get(table, key)
+    }
+
+    fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
+        self.rows.scan(table, prefix, after, limit)
+    }
+}
+
+impl Rows for CountingRows<'_> {
+    fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
+        self.rows.put(table, key, value);
+    }
+
+    fn delete(&mut self, table: Table, key: &[u8]) {
+        let data = tables::declaration(table).personal_data();
+        if matches!(data, PersonalData::Owned | PersonalData::Mentioned)
+            && self.get(table, key).is_some()
+        {
+            self.deleted.push(table);
+        }
+        self.rows.delete(table, key);
+    }
+
+    fn wipe_later(&mut self, table: Table, key: &[u8]) {
+        self.rows.wipe_later(table, key);
+    }
+}

@@ -1,0 +1,72 @@
+//! The data subject of a request.
+
+use std::sync::Arc;
+
+use strowger_core::conversation::ConversationRow;
+use strowger_core::conversation::read::{conversation, customers_at};
+use strowger_core::crm::ownership::own_emails;
+use strowger_core::crm::personal_data::Traces;
+use strowger_core::crm::{Customer, Person, keys};
+use strowger_core::ids::TenantId;
+use strowger_core::limits::CUSTOMERS_PER_NUMBER;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::scan::scan_all;
+use strowger_core::site::Site;
+use strowger_core::state::decode_row;
+use strowger_core::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
+
+/// The person whose data is wanted.
+pub struct Subject {
+    /// The tenant.
+    pub tenant: TenantId,
+    /// Its site.
+    pub site: Arc<Site>,
+    /// The person.
+    pub person: Person,
+    /// False for a reader who is not to hear messages for extensions.
+    pub hears_all: bool,
+}
+
+impl Subject {
+    /// Decides which rows are the person's.
+    pub fn traces(&self) -> Traces<'_> {
+        Traces::new(&self.tenant, &self.site, &self.person)
+    }
+}
+
+/// A person's open and closed conversations, oldest first.
+pub fn conversations_of(rows: &dyn RowsRead, person: &Traces<'_>) -> Vec<ConversationRow> {
+    let keys = |table| person.disclosed(rows, table, usize::MAX).into_iter();
+    let open: Vec<_> = keys(Table::Conversation)
+        .filter_map(|key| CONVERSATION.read(rows, &key))
+        .collect();
+    let closed = keys(Table::ClosedConversation)
+        .filter_map(|key| conversation(rows, CLOSED_CONVERSATION.read(rows, &key)?.id));
+    let mut found: Vec<_> = closed.chain(open).collect();
+    found.sort_by_key(|row| row.id);
+    found.dedup_by_key(|row| row.id);
+    found
+}
+
+/// The shared addresses that the e-mail index cannot reveal. A site with only web chat has no such index.
+pub fn unindexed_shared_emails(rows: &dyn RowsRead, customer: &Customer) -> Vec<String> {
+    let (tenant, id) = (&customer.tenant, &customer.profile.id);
+    let is_shared = |address: &String| {
+        let indexed = customers_at(rows, tenant, address);
+        if indexed.len() < CUSTOMERS_PER_NUMBER && indexed.iter().any(|one| one.profile.id == *id) {
+            return false;
+        }
+        scan_all(rows, Table::Customer, keys::customers(tenant), None)
+            .filter(|(_, value)| {
+                value
+                    .windows(address.len())
+                    .any(|part| part.eq_ignore_ascii_case(address.as_bytes()))
+            })
+            .filter_map(|(_, value)| decode_row::<Customer>(&value))
+            .any(|other| other.profile.id != *id && own_emails(&other.profile).contains(address))
+    };
+    own_emails(&customer.profile)
+        .into_iter()
+        .filter(is_shared)
+        .collect()
+}
