@@ -229,7 +229,9 @@ pub const TRAINING: Declaration<TrainingRow> = Declaration {
     client: Client::None,
     subject: Subject::None,
     parent: None,
-    retention: Retention::Forever,
+    retention: Retention::Swept(Period::Records, |age, row| {
+        age.since_level_3(Some(row.call.0), row.started_at)
+    }),
 };
 
 fn cdr_identity(row: &CdrRow) -> Identity {

@@ -13,6 +13,7 @@ use crate::crm::ownership::Identity;
 use crate::encoding::decode;
 use crate::fax::FaxMailRow;
 use crate::ids::{AccountId, InteractionId};
+use crate::limits::DAY_MS;
 use crate::ports::Table;
 use crate::state::Of;
 
@@ -151,7 +152,11 @@ pub const WEB_CALLBACK: Declaration<WebCallbackLog> = Declaration {
     client: Client::Own(|at, _| at.account_client(&at.name(1)?.into())),
     subject: Subject::None,
     parent: None,
-    retention: Retention::Until("a request on a later day"),
+    retention: Retention::Swept(Period::Fixed(DAY_MS), |age, log| {
+        let last = log.requests.last().map(|(at, _)| *at);
+        age.since_level_3(None, last.unwrap_or_default())
+            .unordered()
+    }),
 };
 
 fn identity(_: &Context<'_>, row: &ConversationRow) -> Identity {

@@ -185,7 +185,7 @@ pub const HISTORY_BY_AGE: Declaration<()> = Declaration::index(
 pub const CUSTOMER_IMPORT: Declaration<()> = Declaration {
     table: Table::CustomerImport,
     level: 1,
-    contents: "Undo journals of imports; rejected rows stay for the last 32 imports",
+    contents: "Undo journals and rejected rows of imports",
     key: Key::Raw(|_, value| {
         decode::<ImportRow>(value)
             .map(drop)

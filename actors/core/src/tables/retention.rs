@@ -131,6 +131,15 @@ impl Expiry<'_> {
         )
     }
 
+    /// For rows that levels 1 and 2 keep indefinitely.
+    pub(super) fn since_level_3(&self, id: Option<u64>, at: TimeMs) -> Age {
+        if self.state.has_level(3) {
+            self.since(None, id, at)
+        } else {
+            Age::Young
+        }
+    }
+
     pub(super) fn cutoff(&self) -> TimeMs {
         self.state
             .retention_now()

@@ -32,7 +32,7 @@ pub struct Training {
     pub queues: BTreeSet<QueueName>,
 }
 
-/// A finished training call. Like statistics, it outlives the recording.
+/// A finished training call. It is kept as long as a CDR.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrainingRow {
     /// The call.

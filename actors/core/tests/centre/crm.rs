@@ -754,3 +754,30 @@ proptest! {
         prop_assert!(going_on.rows == world.copy.rows);
     }
 }
+
+#[test]
+fn rejected_rows_expire() {
+    let (mut world, mut file) = (World::new(), batch(0, &[], true));
+    file.count = 1;
+    file.rejects.push(Reject {
+        line: 1,
+        reason: format!("duplicate number {LEE}"),
+    });
+    import(&mut world, file);
+    for (wait, expected) in [
+        (limits::IMPORT_UNDO_MS - limits::DAY_MS, 1),
+        (limits::DAY_MS, 0),
+    ] {
+        world.now += wait;
+        world.advance(120_000);
+        let prefix = keys::rejects(&tenant(), "file");
+        assert_eq!(
+            world
+                .copy
+                .rows
+                .scan(Table::CustomerImport, &prefix, None, 9)
+                .len(),
+            expected
+        );
+    }
+}

@@ -79,3 +79,18 @@ fn an_unanswered_call_is_no_missed_offer() {
         (0, 0)
     );
 }
+
+#[test]
+fn a_training_call_expires_with_the_cdrs() {
+    let (mut world, call, _) = ringing();
+    let (mut site, base) = world.state(|state| {
+        let row = &state.sites[&tenant()];
+        ((*row.site).clone(), row.version)
+    });
+    site.records_days = 1;
+    world.apply_site(site, base);
+    world.advance(23 * 3_600_000);
+    assert!(TrainingRow::read(&world.copy.rows, call).is_some());
+    world.advance(2 * 3_600_000);
+    assert_eq!(TrainingRow::read(&world.copy.rows, call), None);
+}

@@ -5,6 +5,7 @@ use crate::crm::{ImportRow, keys};
 use crate::ids::{ImportRunId, TenantId};
 use crate::limits;
 use crate::ports::{Rows, Table};
+use crate::scan::scan_all;
 use crate::state::{State, decode_row};
 use crate::tables::crm::CUSTOMER_IMPORT;
 
@@ -67,6 +68,7 @@ impl State {
         let kept_ms = CUSTOMER_IMPORT.retention_ms(self, None, None);
         let mut has_backlog = false;
         for tenant in tenants {
+            has_backlog |= self.has_level(3) && self.expire_rejects(rows, &tenant, kept_ms);
             let page = rows.scan(
                 Table::CustomerImport,
                 &keys::import_runs(&tenant),
@@ -100,5 +102,20 @@ impl State {
             }
         }
         has_backlog
+    }
+
+    /// Deletes a batch of old imports' rejected rows, which quote their input. True if more may be left.
+    fn expire_rejects(&mut self, rows: &mut dyn Rows, tenant: &TenantId, kept_ms: u64) -> bool {
+        let (table, limit) = (Table::CustomerImport, limits::RECORDS_PRUNED_PER_TICK);
+        let expired: Vec<_> = scan_all(&*rows, table, keys::imports(tenant), None)
+            .filter_map(|(_, value)| decode_row::<ImportRow>(&value))
+            .filter(|import| self.retention_age(None, import.updated_at) > kept_ms)
+            .flat_map(|import| rows.scan(table, &keys::rejects(tenant, &import.id), None, limit))
+            .take(limit)
+            .collect();
+        for (key, _) in &expired {
+            self.writer(rows).delete(table, key);
+        }
+        expired.len() == limit
     }
 }
