@@ -677,12 +677,15 @@ shapes! {
     /// A user.
     USER: ["USER" "name", "ROLE" "role", "AGENT" "agent", "QUEUES" "queues", "CLIENT" "client",
         "LOGIN" "login", "TOTP" "totp", "NUMBER" "agent_number", "PIN" "pin", "SESSIONS" "sessions",
-        "LAST LOGIN" "last_login_at"],
+        "LAST LOGIN" "last_login_at", "DISABLED" "disabled"],
         csv ["name" "role" "agent" "queues" "client" "login" "totp" "agent_number" "pin" "sessions"
-            "last_login_at"];
+            "last_login_at" "disabled"];
     /// A user's invitation.
     USER_INVITATION: ["USER" "user", "LINK" "link", "EXPIRES" "expires_at"],
         csv ["user" "link" "expires_at" "agent_number"];
+    /// A generated SIP password.
+    SIP_PASSWORD: ["EXTENSION" "extension", "PASSWORD" "password"],
+        csv ["extension" "password"];
     /// A generated hot desking PIN.
     AGENT_PIN: ["PIN" "pin"],
         csv ["pin"];

@@ -18,6 +18,9 @@ pub struct User {
     pub client: Option<String>,
     /// `invited`, `expired` (the invitation), `password` or `sso`.
     pub login: String,
+    /// Whether logins are refused.
+    #[serde(default)]
+    pub disabled: bool,
     /// Whether TOTP is enabled.
     pub totp: bool,
     /// Agent number for hot desking.

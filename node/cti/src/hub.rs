@@ -262,9 +262,7 @@ impl View {
 impl Audience {
     /// A client's queues and a role's mask depend on the site.
     fn refresh(&mut self, state: &State) {
-        if let Some(client) = self.scope.client() {
-            self.scope = AccessScope::of_client(state, client);
-        }
+        self.scope.refresh(state);
         if self.role != Role::Admin {
             self.mask = Mask::of_role(state, self.role).hiding_content(self.mask.hides_content());
         }
@@ -316,7 +314,7 @@ impl Audience {
             return self.view.remove_agent(&agent.id);
         }
         let mut agent = agent.clone();
-        if !matches!(self.scope, AccessScope::Agent(_)) {
+        if !matches!(self.scope, AccessScope::Agent(..)) {
             agent.queues.retain(|queue| self.scope.has_queue(queue));
         }
         Some(self.view.put_agent(agent))

@@ -124,7 +124,7 @@ impl Session {
 
     /// False if an agent's token names another party's leg: the command would substitute the agent as the transferor.
     pub(crate) fn may_transfer_as(&self, leg: &Leg) -> Result<bool, Refused> {
-        let AccessScope::Agent(own) = self.bearer()?.scope else {
+        let AccessScope::Agent(own, _) = self.bearer()?.scope else {
             return Ok(true);
         };
         let agents = self.agents();

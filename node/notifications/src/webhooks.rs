@@ -23,7 +23,7 @@ use strowger_platform::fault::code;
 use strowger_platform::http_client::authorities;
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search;
-use strowger_service::security::access_scope::{AccessScope, Watch};
+use strowger_service::security::access_scope::{AccessScope, Watch, event_id};
 use strowger_service::{NodeContext, view};
 use tokio::time::{Instant, MissedTickBehavior, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
@@ -213,7 +213,7 @@ impl Sender {
         let full = page.len() == limits::EVENTS_PER_READ;
         for (key, value) in page {
             let event = decode_row::<EventRow>(&value);
-            if let Some(event) = event.filter(|event| self.is_wanted(event, watch.as_mut())) {
+            if let Some(event) = event.filter(|event| self.is_wanted(&key, event, watch.as_mut())) {
                 let event = match watch {
                     Some(watch) => watch.without_foreign_author(&self.context.state.read(), event),
                     None => event,
@@ -234,13 +234,13 @@ impl Sender {
     }
 
     /// True if this webhook subscribes to the event, and its client may see it.
-    fn is_wanted(&self, event: &EventRow, watch: Option<&mut Watch>) -> bool {
+    fn is_wanted(&self, key: &[u8], event: &EventRow, watch: Option<&mut Watch>) -> bool {
         // The watch follows every event, subscribed or not.
         let is_visible = watch.is_none_or(|watch| {
             let call = ended_call(event).or_else(|| watch.call_of(event));
             match call.and_then(|call| cdr_search::of_call(&*self.context.cluster.rows(), call)) {
                 Some((_, row)) => watch.sees_by(&row, event),
-                None => watch.sees(&self.context.state.read(), event),
+                None => watch.sees(&self.context.state.read(), event_id(key), event),
             }
         });
         is_visible && self.hook.spec.wants(&event.kind)

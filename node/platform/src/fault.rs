@@ -299,6 +299,10 @@ pub mod code {
     pub const DEAD_LETTERS: &str = "SW0666";
     /// Outbound work is held after a restore.
     pub const RESTORE_HOLD: &str = "SW0480";
+    /// A site change would give a name's data to its next holder.
+    pub const NAME_HAS_DATA: &str = "SW0490";
+    /// The user is disabled.
+    pub const USER_DISABLED: &str = "SW0491";
     /// A client has exceeded its API quota.
     pub const API_QUOTA: &str = "SW0870";
     /// A client is at or near its storage quota.

@@ -51,6 +51,11 @@ impl PageLogin {
         (login.to_string() == name).then_some(login)
     }
 
+    /// The access token that it belongs to.
+    pub fn token(&self) -> TokenId {
+        self.token
+    }
+
     /// When it ends.
     pub fn ends_at(&self) -> TimeMs {
         self.ends_at

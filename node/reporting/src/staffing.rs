@@ -7,6 +7,7 @@ use strowger_core::ids::{AgentId, ClientName};
 use strowger_core::site::{AgentSpec, Site};
 use strowger_core::statistics::tally::permille;
 use strowger_service::NodeContext;
+use strowger_service::security::access_scope::AccessScope;
 use strowger_statistics::{Of, Wanted};
 
 /// Reads the intervals of each subject that `is_wanted` selects. They are read one subject at a time, so that
@@ -14,11 +15,12 @@ use strowger_statistics::{Of, Wanted};
 pub(crate) fn each_interval(
     context: &NodeContext,
     wanted: &Wanted,
+    scope: &AccessScope,
     is_wanted: impl Fn(&str) -> bool,
     mut take: impl FnMut(Figures),
 ) -> Result<(), String> {
     let (rows, now) = (context.cluster.rows(), context.now());
-    let sources = strowger_statistics::sources(&context.state.read(), wanted, now);
+    let sources = strowger_statistics::sources(&context.state.read(), wanted, now, scope);
     for source in sources
         .into_iter()
         .filter(|source| is_wanted(source.name()))
@@ -52,7 +54,7 @@ pub(crate) fn add(sum: &mut Figures, agent: &Figures) {
 pub(crate) fn fill_queues(
     context: &NodeContext,
     wanted: &Wanted,
-    client: Option<&ClientName>,
+    scope: &AccessScope,
     list: &mut [Figures],
 ) -> Result<(), String> {
     let site = context
@@ -75,10 +77,11 @@ pub(crate) fn fill_queues(
     each_interval(
         context,
         &agents,
+        scope,
         |_| true,
         |agent| {
             let spec = site.agents.get(&AgentId::from(agent.name.as_str()));
-            let spec = spec.filter(|spec| counts_for(&site, client, spec));
+            let spec = spec.filter(|spec| counts_for(&site, scope.client(), spec));
             for queue in spec.into_iter().flat_map(|spec| &spec.queues) {
                 if let Some(sum) = queues.get_mut(&(queue.to_string(), agent.from_at.clone())) {
                     add(sum, &agent);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use strowger_api as api;
+use strowger_core::ids::CallId;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
@@ -16,7 +17,7 @@ const PAGE: usize = 1_024;
 pub fn calls(
     rows: &dyn RowsRead,
     period: Range<TimeMs>,
-    is_wanted: impl Fn(&Training) -> bool,
+    is_wanted: impl Fn(CallId, &Training) -> bool,
 ) -> Vec<api::TrainingCall> {
     let page = |after: Option<&[u8]>| rows.scan(Table::Training, &[], after, PAGE);
     let pages = std::iter::successors(Some(page(None)), |previous| {
@@ -25,7 +26,7 @@ pub fn calls(
     let mut calls: Vec<_> = pages
         .flatten()
         .filter_map(|(_, value)| decode_row::<TrainingRow>(&value))
-        .filter(|row| period.contains(&row.started_at) && is_wanted(&row.training))
+        .filter(|row| period.contains(&row.started_at) && is_wanted(row.call, &row.training))
         .map(|row| (row.review(rows), row))
         .map(|((review, score_permille), row)| api::TrainingCall {
             call: row.call.to_string(),

@@ -113,9 +113,11 @@ impl Refused {
             code::UNAUTHORIZED | code::LOGIN_FAILED | code::TOTP_REQUIRED => {
                 StatusCode::UNAUTHORIZED
             }
-            code::FORBIDDEN | code::CROSS_SITE | code::SSO_UNLINKED | code::CHAT_NOT_ENABLED => {
-                StatusCode::FORBIDDEN
-            }
+            code::FORBIDDEN
+            | code::CROSS_SITE
+            | code::SSO_UNLINKED
+            | code::USER_DISABLED
+            | code::CHAT_NOT_ENABLED => StatusCode::FORBIDDEN,
             code::NOT_FOUND | code::INVITATION_INVALID => StatusCode::NOT_FOUND,
             code::BAD_REQUEST | code::WEAK_PASSWORD => StatusCode::BAD_REQUEST,
             code::REFUSED | code::NOBODY_DUE | code::CALLERS_WAIT | code::ERASURE_OPEN => {
@@ -129,7 +131,7 @@ impl Refused {
             | code::ARCHIVE => StatusCode::SERVICE_UNAVAILABLE,
             code::MESSAGE_LIMIT => StatusCode::PAYLOAD_TOO_LARGE,
             code::SITE_ADDRESS => StatusCode::UNPROCESSABLE_ENTITY,
-            code::SHORT_HISTORY => StatusCode::CONFLICT,
+            code::SHORT_HISTORY | code::NAME_HAS_DATA => StatusCode::CONFLICT,
             code::INVALID_SHIFT => StatusCode::UNPROCESSABLE_ENTITY,
             code::FAX_DOCUMENT => StatusCode::UNPROCESSABLE_ENTITY,
             code::FAX_UNAVAILABLE => StatusCode::CONFLICT,

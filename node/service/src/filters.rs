@@ -179,6 +179,8 @@ mod tests {
         let read = strowger_site::read("site.toml", text, &BTreeMap::new());
         let mut state = State::default();
         state.sites.insert(Arc::new(SiteRow {
+            tenures: Arc::default(),
+            delegated_routes: [].into(),
             version: 1,
             applied_at: TimeMs(0),
             site: Arc::new(read.expect("valid").site),

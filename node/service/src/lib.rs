@@ -294,7 +294,7 @@ impl NodeContext {
     pub fn desktop_seen(&self, scope: &crate::security::access_scope::AccessScope) {
         let tenant = tenant(&self.state.read());
         if let (
-            crate::security::access_scope::AccessScope::Agent(agent),
+            crate::security::access_scope::AccessScope::Agent(agent, _),
             Some(tenant),
             Some(host),
         ) = (scope, tenant, self.gauges.actors())

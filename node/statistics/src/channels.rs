@@ -15,6 +15,7 @@ use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally, permille, qua
 use strowger_core::time::TimeMs;
 
 use super::{By, Group, Of, Rule, Source, bounds, scan, source, zone_of};
+use crate::visibility::Visibility;
 
 /// The queue or agent in a name such as `chat:sales`.
 pub fn owner(name: &str) -> &str {
@@ -131,6 +132,7 @@ pub struct BoardSource {
 pub fn board_sources(
     state: &State,
     now: TimeMs,
+    reader: &dyn Visibility,
     is_visible: impl Fn(&str) -> bool,
 ) -> Vec<BoardSource> {
     let groups = groups(state, Of::Channel)
@@ -142,8 +144,10 @@ pub fn board_sources(
             .queues
             .get(&QueueName::from(owner(&group.name)))?;
         let zone = zone_of(state, &group.tenant);
+        let mut source = source(state, Of::Channel, group, zone, now);
+        source.restrict(reader);
         Some(BoardSource {
-            source: source(state, Of::Channel, group, zone, now),
+            source,
             goal_permille: spec.sl_percent.unwrap_or(SL_PERCENT) * 10,
         })
     });
@@ -167,7 +171,11 @@ impl BoardSource {
                     rows,
                     (Table::Interval, &group.tenant, subject),
                     (from, now.plus(1)),
-                    |_, tally: Tally| sum.add(&tally),
+                    |at, tally: Tally| {
+                        if !self.source.hides(subject, at) {
+                            sum.add(&tally);
+                        }
+                    },
                 );
             }
             let undecided: u64 = in_time

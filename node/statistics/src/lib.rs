@@ -14,6 +14,7 @@ pub mod period;
 pub mod quality;
 pub mod rolling;
 pub mod targets;
+pub mod visibility;
 
 use std::collections::BTreeMap;
 
@@ -33,6 +34,8 @@ use strowger_core::statistics::tally::{
     quarter_of, wait_bound_ms,
 };
 use strowger_core::time::TimeMs;
+
+use self::visibility::{HiddenStatistics, Unrestricted, Visibility};
 
 /// How the service level of a group is computed: the formula and target its queues share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -279,10 +282,15 @@ fn running(
 
 /// Live figures.
 pub fn live(state: &State, of: Of, now: TimeMs) -> Vec<Figures> {
+    live_for(state, of, now, &Unrestricted)
+}
+
+/// The same without what is hidden from a reader.
+pub fn live_for(state: &State, of: Of, now: TimeMs, reader: &dyn Visibility) -> Vec<Figures> {
     let groups = groups(state, of).into_iter();
     groups
         .map(|group| {
-            let (tally, waiting) = sum(state, &group, now);
+            let (tally, waiting) = sum(state, &group, now, reader);
             let mut figures = shown(&tally, waiting, group.rule);
             of.as_str().clone_into(&mut figures.of);
             // A tier counts waits, but no handling time.
@@ -324,11 +332,14 @@ impl Waiting {
     }
 }
 
-fn sum(state: &State, group: &Group, now: TimeMs) -> (Tally, Waiting) {
+fn sum(state: &State, group: &Group, now: TimeMs, reader: &dyn Visibility) -> (Tally, Waiting) {
     let mut sum = Tally::default();
     let mut waiting = Waiting::default();
     for (subject, outside_queues) in &group.parts {
-        let tally = live_tally(state, &group.tenant, subject, now);
+        let mut tally = live_tally(state, &group.tenant, subject, now);
+        if let Some(hidden) = reader.hidden_statistics(subject) {
+            tally.subtract(&hidden.counted);
+        }
         sum.add(&if *outside_queues {
             tally.outside_queues()
         } else {
@@ -353,13 +364,18 @@ fn sum(state: &State, group: &Group, now: TimeMs) -> (Tally, Waiting) {
 }
 
 /// Live figures of all tenants together, of the queues and agents that `counts` names.
-pub fn total(state: &State, now: TimeMs, counts: impl Fn(&Subject) -> bool) -> Figures {
+pub fn total(
+    state: &State,
+    now: TimeMs,
+    reader: &dyn Visibility,
+    counts: impl Fn(&Subject) -> bool,
+) -> Figures {
     let mut sum_all = Tally::default();
     let mut waiting_all = Waiting::default();
     let mut rules = Vec::new();
     for mut group in tenants(state) {
         group.parts.retain(|(subject, _)| counts(subject));
-        let (tally, waiting) = sum(state, &group, now);
+        let (tally, waiting) = sum(state, &group, now, reader);
         sum_all.add(&tally);
         waiting_all.add(waiting);
         rules.push(group.rule);
@@ -465,6 +481,7 @@ pub struct Wanted {
 /// One line of figures, with all that is needed to read its intervals after the state is
 /// unlocked.
 pub struct Source {
+    hidden: BTreeMap<Subject, HiddenStatistics>,
     group: Group,
     /// The subjects that have the outcomes of the calls.
     outcomes_of: Vec<Subject>,
@@ -479,6 +496,23 @@ pub struct Source {
 }
 
 impl Source {
+    /// Leaves out what is hidden from a reader.
+    pub fn restrict(&mut self, reader: &dyn Visibility) {
+        for (subject, _) in &self.group.parts {
+            if let Some(hidden) = reader.hidden_statistics(subject) {
+                self.running
+                    .retain(|(quarter, _)| !hidden.hides_quarter(*quarter));
+                self.hidden.insert(subject.clone(), hidden);
+            }
+        }
+    }
+
+    fn hides(&self, subject: &Subject, at: TimeMs) -> bool {
+        self.hidden
+            .get(subject)
+            .is_some_and(|hidden| hidden.hides_quarter(quarter_of(at)))
+    }
+
     /// The name of its subject.
     pub fn name(&self) -> &str {
         &self.group.name
@@ -486,7 +520,12 @@ impl Source {
 }
 
 /// The part of the state that intervals need. It is cheap, since it is read under the lock.
-pub fn sources(state: &State, wanted: &Wanted, now: TimeMs) -> Vec<Source> {
+pub fn sources(
+    state: &State,
+    wanted: &Wanted,
+    now: TimeMs,
+    reader: &dyn Visibility,
+) -> Vec<Source> {
     let mut zones: BTreeMap<TenantId, TimeZone> = BTreeMap::new();
     let groups = groups(state, wanted.of).into_iter();
     groups
@@ -496,7 +535,9 @@ pub fn sources(state: &State, wanted: &Wanted, now: TimeMs) -> Vec<Source> {
             let zone = zone
                 .or_insert_with(|| zone_of(state, &group.tenant))
                 .clone();
-            source(state, wanted.of, group, zone, now)
+            let mut source = source(state, wanted.of, group, zone, now);
+            source.restrict(reader);
+            source
         })
         .collect()
 }
@@ -553,6 +594,7 @@ fn source(state: &State, of: Of, group: Group, zone: TimeZone, now: TimeMs) -> S
     Source {
         outcomes_of: outcomes::subjects(of, &group),
         grades: Vec::new(),
+        hidden: BTreeMap::new(),
         group,
         zone,
         running,
@@ -567,6 +609,7 @@ pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> Source {
     Source {
         outcomes_of: Vec::new(),
         grades: Vec::new(),
+        hidden: BTreeMap::new(),
         zone: zone_of(state, &tenant),
         running: running(state, &tenant, &subject, now),
         in_time: Vec::new(),
@@ -627,6 +670,9 @@ pub fn intervals(
         for (subject, outside_queues) in &source.group.parts {
             let of = (Table::Interval, &source.group.tenant, subject);
             scan(rows, of, quarters, &mut left, |at, tally: Tally| {
+                if source.hides(subject, at) {
+                    return;
+                }
                 if *outside_queues {
                     take(at, &tally.outside_queues());
                 } else {

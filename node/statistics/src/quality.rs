@@ -70,11 +70,9 @@ pub fn with_scores(rows: &dyn RowsRead, mut sources: Vec<Source>, wanted: &Wante
     for score in scores(rows, from, wanted.to) {
         for source in &mut sources {
             if wanted.of == Of::Tenant
-                || source
-                    .group
-                    .parts
-                    .iter()
-                    .any(|(subject, _)| counts_for(&score, subject))
+                || source.group.parts.iter().any(|(subject, _)| {
+                    counts_for(&score, subject) && !source.hides(subject, score.at)
+                })
             {
                 source.grades.push((score.at, score.grade));
             }

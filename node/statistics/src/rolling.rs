@@ -16,6 +16,7 @@ use strowger_core::time::TimeMs;
 
 use super::{By, Rule, bounds, in_time, scan, zone_of};
 use crate::limits;
+use crate::visibility::Visibility;
 
 /// A queue of a tenant.
 pub type Queue = (TenantId, QueueName);
@@ -87,12 +88,17 @@ impl Rolling {
         span: Span,
         now: TimeMs,
         talks: &Talks,
+        reader: &dyn Visibility,
     ) -> Option<BoardService> {
         let mut sum = Tally::default();
         let mut in_time_all = 0;
         let mut going_on = 0;
         for queue in queues {
             let (from, then) = self.0.lock().get(queue)?.baseline(span, now)?;
+            let hidden = reader.hidden_statistics(&Subject::Queue(queue.1.clone()));
+            let then = hidden
+                .filter(|hidden| hidden.reaches_past(from))
+                .map_or(then, |hidden| Counters::of(&hidden.baseline));
             sum.add(&Counters::of_queue(state, queue).minus(then).tally());
             let came = in_time(state, queue, now).into_iter();
             in_time_all += came.filter(|came| *came >= from).count();
@@ -122,7 +128,12 @@ impl Rolling {
     }
 
     /// The trend chart of a queue.
-    pub fn trend(&self, queue: &Queue) -> BoardTrend {
+    pub fn trend(&self, queue: &Queue, now: TimeMs, reader: &dyn Visibility) -> BoardTrend {
+        // The chart covers half an hour, and each service level in it the half hour before.
+        let hidden = reader.hidden_statistics(&Subject::Queue(queue.1.clone()));
+        if hidden.is_some_and(|hidden| hidden.reaches_past(now.before(4 * QUARTER_MS))) {
+            return BoardTrend::default();
+        }
         let seen: Vec<Gauges> = self
             .0
             .lock()
@@ -257,7 +268,14 @@ mod tests {
         for (began, mean_ms) in [(None, 40_000), (Some(2), 60_000), (Some(0), 40_000)] {
             let began = began.map(|minutes| TimeMs(minutes * MINUTE_MS));
             let talks = Talks::from([(queue(), began.into_iter().collect())]);
-            let service = recent.service(&state, &[queue()], Span::HalfHour, now, &talks);
+            let service = recent.service(
+                &state,
+                &[queue()],
+                Span::HalfHour,
+                now,
+                &talks,
+                &crate::visibility::Unrestricted,
+            );
             let found = service.and_then(|service| service.aht_ms);
             assert_eq!(found, Some(mean_ms), "{began:?}");
         }

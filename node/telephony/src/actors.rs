@@ -21,6 +21,7 @@ use strowger_core::time::TimeMs;
 use strowger_platform::alarms::{Severity, wall};
 use strowger_platform::fault::{code, printable};
 use strowger_statistics::rolling::{Rolling, Talks};
+use strowger_statistics::visibility::Unrestricted;
 use tokio::sync::watch;
 use tracing::debug;
 
@@ -201,6 +202,7 @@ impl Effects for NodeEffects {
                 Span::HalfHour,
                 now,
                 &Talks::new(),
+                &Unrestricted,
             )?
             .sl_permille
     }

@@ -174,11 +174,15 @@ async fn register(
     let checks_connection =
         has_own_connection(flow.protocol) && checks_connection(request, &wanted);
     let server = server_named(&shared.state.read(), &request.uri.host);
+    let token = sender
+        .token
+        .filter(|_| !store.is_local && shared.state.read().has_level(3));
     let wish = |contact| {
         let mut wish = wish(contact, request, &flow);
         wish.listens_at
             .take_if(|_| legs::is_trunk_host(shared, source));
         wish.server.clone_from(&server);
+        wish.token = token;
         wish
     };
     let (contacts, remove_all) = match wanted {
@@ -231,7 +235,9 @@ async fn register(
             response
         }
         Ok(Reply::Refused(Refusal::OutOfOrder)) => incoming.response(500),
-        Ok(Reply::Refused(Refusal::TooManyContacts)) => incoming.response(403),
+        Ok(Reply::Refused(Refusal::TooManyContacts | Refusal::Unauthorized)) => {
+            incoming.response(403)
+        }
         Ok(Reply::Refused(Refusal::Conflict(_))) => auth::in_clear(incoming),
         Ok(Reply::Refused(_)) => incoming.response(404),
         Ok(_) => incoming.response(500),
@@ -270,6 +276,7 @@ fn wish(contact: ContactBinding, request: &Request, flow: &Flow) -> ContactWish 
         listens_at: listens_at.flatten(),
         is_check: contact.is_check,
         server: None,
+        token: None,
     }
 }
 

@@ -206,7 +206,7 @@ fn request(operation: &Operation) -> (String, Value) {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_role_may_use_what_the_table_says() {
     let bench = Bench::with_site().await;
-    let limited = AccessScope::Queues([QueueName::from("main")].into());
+    let limited = AccessScope::Queues([QueueName::from("main")].into(), std::sync::Arc::default());
     let tokens = [
         (
             json!({"role": "supervisor"}),
@@ -231,7 +231,7 @@ async fn every_role_may_use_what_the_table_says() {
         (
             json!({"role": "agent", "agent": "a1"}),
             Role::Agent,
-            AccessScope::Agent("a1".into()),
+            AccessScope::Agent("a1".into(), std::sync::Arc::default()),
         ),
         // Last, since it renews the admin token.
         (

@@ -1,5 +1,7 @@
 //! An exchange whose agents serve two companies, and a token of one of them.
 
+mod edit_sequences;
+mod handovers;
 mod walk;
 
 use serde_json::{Value, json};

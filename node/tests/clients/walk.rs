@@ -345,7 +345,7 @@ impl Walk {
 }
 
 /// A finished call to zeta.
-async fn recorded_call(bench: &Bench) -> CallId {
+pub(super) async fn recorded_call(bench: &Bench) -> CallId {
     let call = bench.call_to("994499449").await;
     let caller = bench.leg(call, |role| *role == LegRole::Caller);
     let agent = bench.leg(call, |role| *role != LegRole::Caller);
@@ -363,7 +363,7 @@ async fn recorded_call(bench: &Bench) -> CallId {
     call
 }
 
-async fn scored_review(bench: &Bench, call: CallId) -> String {
+pub(super) async fn scored_review(bench: &Bench, call: CallId) -> String {
     let (_, review, text) = bench
         .ask(
             "POST",
@@ -459,7 +459,7 @@ async fn no_event_reveals_another_client() {
                     fields: fields.collect(),
                 };
                 assert!(
-                    !watch.sees(&walk.bench.context.state.read(), &event),
+                    !watch.sees(&walk.bench.context.state.read(), u64::MAX, &event),
                     "{event:?}"
                 );
             }

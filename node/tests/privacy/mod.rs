@@ -189,7 +189,7 @@ async fn no_operation_tells_a_hidden_number() {
         (
             json!({"role": "agent", "agent": "c1"}),
             Role::Agent,
-            AccessScope::Agent("c1".into()),
+            AccessScope::Agent("c1".into(), std::sync::Arc::default()),
         ),
     ] {
         let token = bench.token(wish).await;

@@ -121,6 +121,12 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
             act(Action::Drain { node, on })
         }
         42..=44 => change_site(world, state),
+        45 if state.has_level(3) => Some(Command::SipPasswordReset {
+            tenant: site::tenant(),
+            extension: site::TEMP_EXTENSION.into(),
+            sealed: vec![1],
+            former: None,
+        }),
         _ => None,
     }
 }

@@ -88,6 +88,9 @@ fn queue(strategy: Strategy, ring_ms: u64, wrap_ms: u64, first: RungFirst) -> Qu
     }
 }
 
+/// An extension without a phone, which every second version has.
+pub const TEMP_EXTENSION: &str = "1999";
+
 /// The site of a run at a feature level. `version` changes only parts that may change while there are calls.
 pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
     let mut site = centre(plan, version);
@@ -97,6 +100,20 @@ pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
     if plan.channels && level >= channels::LEVEL {
         channels::extend(&mut site);
         customers::site::add_predictive_campaign(&mut site);
+    }
+    // An agent ID and an extension that are removed and reused.
+    if level >= 3 && version % 2 == 1 {
+        let extension = Extension::from(TEMP_EXTENSION);
+        site.extensions
+            .insert(extension.clone(), ExtensionSpec::default());
+        site.agents.insert(
+            "temp".into(),
+            AgentSpec {
+                extension: Some(extension),
+                qualify_s: 0,
+                ..AgentSpec::default()
+            },
+        );
     }
     site
 }

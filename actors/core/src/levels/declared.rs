@@ -4,6 +4,7 @@
 /// Fields added to a type of an earlier level, as `("Struct.field", 3)` or `("Enum::Variant.field", 3)`.
 pub(super) const FIELDS: &[(&str, u32)] = &[
     ("AccountRow.is_rewound", 3),
+    ("Binding.token", 3),
     ("CallArrived.received_at", 3),
     ("CallRow.receivers", 3),
     ("CallRow.unconfirmed_since", 3),
@@ -17,9 +18,14 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ErasureRow.client", 3),
     ("ErasureRow.original_id", 3),
     ("ErasureRow.tables", 3),
+    ("ContactWish.token", 3),
     ("ImportRow.run", 3),
     ("Person.scope", 3),
     ("MetaRow.restore_hold", 3),
+    ("SiteRow.delegated_routes", 3),
+    ("SiteRow.tenures", 3),
+    ("UserRow.inviter", 3),
+    ("UserRow.is_disabled", 3),
 ];
 
 /// Takes `path::Enum as StoredName { LEVEL: Variant Renamed=StoredName; }`.
@@ -194,17 +200,22 @@ variants! {
     crate::security::access::Role as Role { 1: Admin Supervisor Agent Reader; }
     crate::security::ban::Hold as Hold { 1: Account Slowed Logins Banned; }
     crate::security::ban::Offence as Offence { 1: Guesses Scan ByHand ManyAccounts; }
+    crate::security::extension_route::RouteSource as RouteSource { 3: Number Queue Menu; }
     crate::security::spending::Limit as Limit {
         1: Calls CallsPerHour MinutesPerDay MinutesPerMonth CostPerDay CostPerMonth Numbers Hours
            Price;
     }
     crate::security::spending::Payer as Payer { 1: Extension Client Trunk; }
+    crate::security::tenure::NameKind as NameKind {
+        3: Client Team Queue Campaign Agent Extension;
+    }
     crate::security::usage::Unusual as Unusual {
         1: AtBound ManyCalls NewCountries Crowded Emergencies Queued;
     }
     crate::security::user::Credential as Credential { 2: Password Oidc; }
     crate::security::user::UserChange as UserChange {
         2: Login LoginFailed Password Totp Pin Reset Logout Remove;
+        3: Disable Enable;
     }
     crate::site::AnswersFrom as AnswersFrom { 1: Customers Url Line; }
     crate::site::AskedDigits as AskedDigits { 1: Any Code Checked; }
@@ -273,7 +284,7 @@ variants! {
            OutageEnd Target SyntheticDay Fax Conversation WebCallback SecretSet DeadLetters Alarms
            AgentLoan Acknowledge RecordingArchived Transcript TrainingCall ArchivePurged;
         3: ClockStep ConfirmDate;
-        3: NodeRepair RestoreHold;
+        3: NodeRepair RestoreHold SipPasswordReset;
     }
     crate::state::command::CopyNote as CopyNote { 1: Wanted Failed; }
     crate::state::command::CrmChange as CrmChange {

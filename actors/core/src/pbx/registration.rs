@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::call::{FlowRef, LegTarget};
-use crate::ids::{Extension, TenantId};
+use crate::ids::{Extension, TenantId, TokenId};
 use crate::limits;
 use crate::time::TimeMs;
 
@@ -33,6 +33,9 @@ pub struct Binding {
     /// See [`ContactWish::server`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub server: Option<String>,
+    /// The session or token of an agent desktop's softphone. The binding ends with it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub token: Option<TokenId>,
 }
 
 impl Binding {
@@ -95,6 +98,9 @@ pub struct ContactWish {
     /// phone writes it into the numbers to which it passes calls on.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub server: Option<String>,
+    /// The session or token of an agent desktop's softphone. The binding ends with it.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub token: Option<TokenId>,
 }
 
 /// The content of a REGISTER.
@@ -208,6 +214,7 @@ impl RegistrationRow {
                 seen_at: now,
                 is_silent: false,
                 server: contact.server.clone(),
+                token: contact.token,
             };
             match bindings.get_mut(place) {
                 Some(known) => *known = binding,

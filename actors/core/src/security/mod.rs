@@ -2,7 +2,9 @@
 
 pub mod access;
 pub mod ban;
+pub mod extension_route;
 pub mod rules;
 pub mod spending;
+pub mod tenure;
 pub mod usage;
 pub mod user;

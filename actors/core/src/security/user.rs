@@ -3,10 +3,12 @@
 //! A login session is an expiring token with the user's name, role and scope, so authorisation and
 //! revocation are the same for both. Nodes verify credentials; only hashes enter the log.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::access::TokenSpec;
-use crate::ids::{AgentId, Extension, TenantId};
+use crate::ids::{AgentId, Extension, QueueName, TenantId};
 use crate::time::TimeMs;
 
 /// Users per cluster; they are held in memory.
@@ -45,6 +47,21 @@ pub struct UserRow {
     pub pin_failures: Option<(u32, TimeMs)>,
     /// The last login.
     pub last_login_at: Option<TimeMs>,
+    /// The user cannot log in or hot-desk.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_disabled: bool,
+    /// Set if a queue-scoped supervisor issued the last invitation.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub inviter: Option<Inviter>,
+}
+
+/// The issuer of an invitation, who can use it. It therefore opens no older history beyond the issuer's queues.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Inviter {
+    /// Ids from this one on were minted after the invitation.
+    pub first_id: u64,
+    /// The issuer's queues.
+    pub queues: BTreeSet<QueueName>,
 }
 
 impl UserRow {
@@ -153,4 +170,8 @@ pub enum UserChange {
     Logout,
     /// The same, and deletes the user.
     Remove,
+    /// Like `Logout`, and refuses further logins. The credentials are kept.
+    Disable,
+    /// Permits logins again.
+    Enable,
 }

@@ -421,6 +421,18 @@ pub enum Command {
     ClockStep(crate::ports::time::ClockStep),
     /// An operator confirms the date, which releases retention.
     ConfirmDate(TimeMs),
+    /// Replaces an extension's SIP password, and drops its phones' registrations.
+    SipPasswordReset {
+        /// The tenant.
+        tenant: TenantId,
+        /// The extension.
+        extension: crate::ids::Extension,
+        /// The new password, sealed.
+        sealed: Vec<u8>,
+        /// The old one, sealed as that of site version 0: no rollback restores it, and a phone that still uses it
+        /// is not banned for guessing.
+        former: Option<Vec<u8>>,
+    },
     /// An operator acknowledges alarms.
     Acknowledge(AcknowledgementRow),
     /// A recording is about to be uploaded, or its upload was verified.

@@ -60,7 +60,9 @@ use crate::pbx::subscription::SubscriptionRow;
 pub use crate::ports::FEATURE_LEVEL;
 use crate::security::access::TokenRow;
 use crate::security::ban::BanRow;
+use crate::security::extension_route::ExtensionRoute;
 use crate::security::spending::{BillRow, SpendingRow};
+use crate::security::tenure::Tenures;
 use crate::security::usage::UsageRow;
 use crate::security::user::UserRow;
 use crate::site::Site;
@@ -86,6 +88,12 @@ pub struct SiteRow {
     pub site: Arc<Site>,
     /// Its text.
     pub text: String,
+    /// Who has held its names.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub tenures: Arc<Tenures>,
+    /// The routes to extensions that supervisors have configured.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub delegated_routes: BTreeSet<ExtensionRoute>,
 }
 
 /// The replicated state. Fields are read freely; only `apply` changes them.

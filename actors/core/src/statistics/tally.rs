@@ -391,29 +391,53 @@ impl Tally {
 
     /// Adds another tally to this one.
     pub fn add(&mut self, other: &Self) {
-        macro_rules! sum {
+        self.combine_counters(other, u64::saturating_add);
+        for (reason, ms) in &other.pauses {
+            self.note_pause(reason, *ms);
+        }
+        self.wait_max_ms = self.wait_max_ms.max(other.wait_max_ms);
+        for (class, count) in &other.waits {
+            let sum = self.waits.entry(*class).or_default();
+            *sum = sum.saturating_add(*count);
+        }
+    }
+
+    /// Removes counts that it includes. If the longest wait was among them, the histogram gives the new one.
+    pub fn subtract(&mut self, other: &Self) {
+        self.combine_counters(other, u64::saturating_sub);
+        let reduce = |own: &mut u64, by: Option<&u64>| {
+            *own = own.saturating_sub(by.copied().unwrap_or(0));
+            *own > 0
+        };
+        self.pauses
+            .retain(|reason, ms| reduce(ms, other.pauses.get(reason)));
+        self.waits
+            .retain(|class, count| reduce(count, other.waits.get(class)));
+        if self.wait_max_ms <= other.wait_max_ms {
+            let bound = self
+                .waits
+                .keys()
+                .next_back()
+                .map_or(Some(0), |class| wait_bound_ms(*class));
+            self.wait_max_ms = self.wait_max_ms.min(bound.unwrap_or(u64::MAX));
+        }
+    }
+
+    fn combine_counters(&mut self, other: &Self, operator: impl Fn(u64, u64) -> u64) {
+        macro_rules! combine {
             ($($field:ident)*) => {{
                 // Exhaustive, so that a new field cannot be forgotten.
-                let Self { $($field,)* wait_max_ms, waits, pauses } = other;
-                $(self.$field = self.$field.saturating_add(*$field);)*
-                (wait_max_ms, waits, pauses)
+                let Self { $($field,)* wait_max_ms: _, waits: _, pauses: _ } = other;
+                $(self.$field = operator(self.$field, *$field);)*
             }};
         }
-        let (wait_max_ms, waits, pauses) = sum! {
+        combine! {
             entered answered answered_in_target abandoned abandoned_in_target short_abandoned
             overflowed callback_taken node_lost offers missed transfers answered_wait_ms talk_ms
             hold_ms wrap_ms ring_ms adverts foretold foretold_wait_ms foretold_off_ms staffed_ms
             messages_in messages_out message_parts handled first_responses first_response_ms
             paused_ms busy_ms surveys satisfied called_again outbound outbound_connected
             outbound_talk_ms outbound_wrap_ms ivr_calls self_service
-        };
-        for (reason, ms) in pauses {
-            self.note_pause(reason, *ms);
-        }
-        self.wait_max_ms = self.wait_max_ms.max(*wait_max_ms);
-        for (class, count) in waits {
-            let sum = self.waits.entry(*class).or_default();
-            *sum = sum.saturating_add(*count);
         }
     }
 

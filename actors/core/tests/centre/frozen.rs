@@ -73,8 +73,8 @@ fn table(listing: Listing, table: Table) -> Listing {
 fn commands_and_rows_keep_their_encodings() {
     let commands = Listing::default().of::<Command>("Command", encode_row, decode_row);
     let all = Table::ALL.into_iter().fold(commands, table);
-    let all = all.in_order::<Register>("RegisterInOrder", 27, encode_in_order, decode_row);
-    let all = all.in_order::<Binding>("BindingInOrder", 23, encode_in_order, decode_row);
+    let all = all.in_order::<Register>("RegisterInOrder", 28, encode_in_order, decode_row);
+    let all = all.in_order::<Binding>("BindingInOrder", 24, encode_in_order, decode_row);
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/centre/frozen");
     all.check(&folder, FEATURE_LEVEL);
 

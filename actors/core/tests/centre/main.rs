@@ -116,6 +116,7 @@ mod targets;
 mod task_rings;
 mod task_talks;
 mod tasks;
+mod tenures;
 mod tiers;
 mod timeline;
 mod training;

@@ -1,6 +1,7 @@
 //! Users: sessions, replay protection, rollback and hot desking.
 
 use strowger_core::call::stage::Stage;
+use strowger_core::pbx::registration::{ContactWish, Register};
 use strowger_core::security::access::{Role, TokenSpec};
 use strowger_core::security::user::{
     Credential, INVITATION_MS, NewUser, PIN_FAILURES_MAX, PIN_LOCKOUT_MS, PinHash, SESSION_MS,
@@ -8,7 +9,7 @@ use strowger_core::security::user::{
 };
 use strowger_core::state::command::{Command, Observation, Refusal, Reply};
 
-use crate::harness::{World, agent_key, site, tenant};
+use crate::harness::{World, agent_key, flow, site, tenant};
 use crate::removed::roll_back;
 
 const STALE: Reply = Reply::Refused(Refusal::Stale);
@@ -176,4 +177,89 @@ fn a_secret_is_stored_and_deleted() {
             is_set
         );
     }
+}
+
+/// Logs Amy in, and registers her softphone beside a desk phone. Returns the softphone's REGISTER.
+fn register_both(world: &mut World) -> Command {
+    let Reply::Token { token, .. } = change(world, login(None, None)) else {
+        panic!("the login is refused");
+    };
+    let contact = ContactWish {
+        contact: "sip:1001@browser".to_owned(),
+        expires_s: 60,
+        token: Some(token),
+        ..ContactWish::default()
+    };
+    let register = Command::Register(Register {
+        tenant: tenant(),
+        extension: "1001".into(),
+        flow: flow(1, 5064),
+        call_id: "browser".to_owned(),
+        cseq: 1,
+        contacts: vec![contact],
+        remove_all: false,
+    });
+    world.register("1001", "desk", 600);
+    let reply = world.propose(register.clone());
+    assert!(matches!(reply, Reply::Registered { bindings, .. } if bindings.len() == 2));
+    register
+}
+
+fn contacts(world: &World) -> Vec<String> {
+    world.state(|state| {
+        state
+            .registrations
+            .values()
+            .flat_map(|row| &row.bindings)
+            .map(|one| one.contact.clone())
+            .collect()
+    })
+}
+
+#[test]
+fn a_softphone_registration_ends_with_its_session() {
+    for end in [
+        UserChange::Disable,
+        UserChange::Remove,
+        UserChange::Logout,
+        UserChange::Reset([3; 32]),
+    ] {
+        let mut world = world();
+        let in_flight = register_both(&mut world);
+        change(&mut world, end);
+        assert_eq!(
+            world.propose(in_flight),
+            Reply::Refused(Refusal::Unauthorized)
+        );
+        assert_eq!(contacts(&world), ["sip:1001@desk"]);
+    }
+}
+
+#[test]
+fn a_disabled_user_can_neither_log_in_nor_hot_desk() {
+    let mut world = world();
+    world.register("1002", "desk", 3_600);
+    change(&mut world, UserChange::Pin(PinHash::new("4711", [4; 32])));
+    for (switch, is_enabled) in [(UserChange::Disable, false), (UserChange::Enable, true)] {
+        change(&mut world, switch);
+        change(&mut world, login(None, None));
+        assert_eq!(sessions(&world), usize::from(is_enabled));
+        assert_eq!(hot_desk(&mut world, &[true]), is_enabled);
+    }
+}
+
+#[test]
+fn a_sip_password_reset_drops_the_phones_but_not_the_softphone() {
+    let mut world = world();
+    register_both(&mut world);
+    for (extension, reply) in [("1001", Reply::Done), ("1090", STALE), ("7", STALE)] {
+        let reset = Command::SipPasswordReset {
+            tenant: tenant(),
+            extension: extension.into(),
+            sealed: vec![8],
+            former: None,
+        };
+        assert_eq!(world.propose(reset), reply);
+    }
+    assert_eq!(contacts(&world), ["sip:1001@browser"]);
 }

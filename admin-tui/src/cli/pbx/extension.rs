@@ -47,6 +47,11 @@ pub enum ExtensionVerb {
         #[command(flatten)]
         form: crate::cli::call::ladder::TraceArgs,
     },
+    /// Generate and print a new SIP password, and drop the phones' registrations
+    ResetPassword {
+        /// Extension number
+        name: String,
+    },
     /// Set call forwarding; an empty number clears a rule
     Forward(ForwardArgs),
     /// Set do not disturb (DND): phones do not ring and callers get a busy signal
@@ -105,6 +110,18 @@ pub fn run(session: &Session, verb: ExtensionVerb) -> Result<Exit, Failure> {
         ExtensionVerb::Import { table, replace } => import(session, &table, replace),
         ExtensionVerb::Trace { name, form } => {
             crate::cli::call::ladder::show(session, ops::extension_trace(&name), &form)
+        }
+        ExtensionVerb::ResetPassword { name } => {
+            let secret = session
+                .client
+                .call(ops::extension_reset_password(&name).json())?;
+            match session.output {
+                Output::Table => session.print(&format!(
+                    "{}\n",
+                    clean(secret["password"].as_str().unwrap_or_default())
+                )),
+                Output::Json | Output::Csv => session.one(&shape::SIP_PASSWORD, &secret),
+            }
         }
         ExtensionVerb::Forward(wish) => forward(session, wish),
         ExtensionVerb::Dnd { name, state } => session.act(Action::ExtensionDnd {

@@ -49,6 +49,16 @@ pub enum UserVerb {
         /// Login name
         name: String,
     },
+    /// End a user's sessions and softphone registrations, and refuse further logins
+    Disable {
+        /// Login name
+        name: String,
+    },
+    /// Let a disabled user log in again
+    Enable {
+        /// Login name
+        name: String,
+    },
     /// Remove a user and end their sessions
     Remove {
         /// Login name
@@ -91,6 +101,8 @@ pub fn run(session: &Session, verb: UserVerb) -> Result<Exit, Failure> {
         }
         UserVerb::Logout { name } => client.call(ops::user_logout(&name))?,
         UserVerb::Remove { name } => client.call(ops::user_remove(&name))?,
+        UserVerb::Disable { name } => client.call(ops::user_disable(&name))?,
+        UserVerb::Enable { name } => client.call(ops::user_enable(&name))?,
     };
     print_done(session, &changed)
 }

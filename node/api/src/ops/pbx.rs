@@ -42,6 +42,9 @@ operations! {
     /// Returns an extension.
     extension_show(number): GET "/v1/extensions/{number}" -> ExtensionInfo,
         "extension show" [All, All, No], Standard, errors [404];
+    /// Generates a new SIP password, which is returned only once, and drops the registrations of the extension's phones.
+    extension_reset_password(number): POST "/v1/extensions/{number}/reset-password" -> GeneratedSecret,
+        "extension reset-password" [No, No, No], Standard + Essential, errors [404, 409];
     /// Imports extensions with existing passwords into the active site configuration, or updates them.
     ///
     /// Accepts JSON, or raw `text/csv` with `file`, `replace` and `dry_run` as query parameters.

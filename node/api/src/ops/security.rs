@@ -46,6 +46,12 @@ operations! {
     /// Ends all sessions of a user, and signs the agent out.
     user_logout(name): POST "/v1/users/{name}/logout" -> _,
         "user logout" [Queues, No, No], Account + Essential, errors [404];
+    /// Ends a user's sessions, event streams and softphone registrations, signs the agent out, and refuses further logins.
+    user_disable(name): POST "/v1/users/{name}/disable" -> _,
+        "user disable" [Queues, No, No], Account + Essential, errors [404, 409];
+    /// Lets a disabled user log in again, with the same credentials.
+    user_enable(name): POST "/v1/users/{name}/enable" -> _,
+        "user enable" [Queues, No, No], Account + Essential, errors [404, 409];
     /// Removes a user and all sessions. The agent is signed out, and stays in the site configuration.
     user_remove(name): DELETE "/v1/users/{name}" -> _,
         "user remove" [Queues, No, No], Account, errors [404];

@@ -224,7 +224,7 @@ impl Manager {
             self.cti.context.now(),
         );
         let state = self.cti.context.state.read();
-        let figures = strowger_statistics::live(&state, Of::Queue, now);
+        let figures = strowger_statistics::live_for(&state, Of::Queue, now, &scope);
         let mut queues = view::acd::queues(&state, now);
         queues.retain(|queue| {
             is_selected(request, &queue.name)

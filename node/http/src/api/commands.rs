@@ -81,6 +81,7 @@ pub async fn command(
     let later = begins_later(&context, &action);
     monitoring::note(&context, &action);
     let action = forwarding::dialled(&context, action).await;
+    forwarding::permit(&context, &action)?;
     let action = passed_on(&context, action).await?;
     let action = wanted(action, context.now())?;
     if let Action::Forget { node } = action {

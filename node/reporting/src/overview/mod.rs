@@ -260,6 +260,7 @@ impl<'c> Report<'c> {
         staffing::each_interval(
             self.context,
             &self.wanted(of, By::Whole),
+            &self.request.scope,
             is_wanted,
             |one| list.push(one),
         )?;

@@ -47,6 +47,7 @@ impl Report<'_> {
         staffing::each_interval(
             self.context,
             &agents,
+            &self.request.scope,
             |id| self.has_agent(id),
             |agent| {
                 staffing::add(by_start.entry(agent.from_at.clone()).or_default(), &agent);
@@ -79,12 +80,13 @@ impl Report<'_> {
     }
 
     fn queue_sum(&self, by: By) -> Result<Vec<Figures>, String> {
-        let source = strowger_statistics::source_of_queues(
+        let mut source = strowger_statistics::source_of_queues(
             &self.context.state.read(),
             &self.site,
             &self.queues,
             self.now,
         );
+        source.restrict(&self.request.scope);
         let rows = self.context.cluster.rows();
         let list =
             strowger_statistics::intervals(&*rows, vec![source], &self.wanted(Of::Queue, by));

@@ -13,8 +13,8 @@ impl Report<'_> {
             return None;
         }
         let (t, (from, to)) = (translator(self.request.language), self.request.period);
-        let calls = calls(&*self.context.cluster.rows(), from..to, |one| {
-            self.request.scope.sees_training(one) && self.has_agent(one.agent.as_str())
+        let calls = calls(&*self.context.cluster.rows(), from..to, |call, one| {
+            self.request.scope.sees_training(call, one) && self.has_agent(one.agent.as_str())
         });
         let heads = [
             t("Agent", "坐席"),

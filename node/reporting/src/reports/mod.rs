@@ -83,7 +83,7 @@ impl Table {
         path: &Path,
     ) -> Result<(), String> {
         let now = context.now();
-        let sources = strowger_statistics::sources(&context.state.read(), wanted, now);
+        let sources = strowger_statistics::sources(&context.state.read(), wanted, now, &self.scope);
         let sources =
             strowger_statistics::quality::with_scores(&*context.cluster.rows(), sources, wanted);
         let list = strowger_statistics::intervals(&*context.cluster.rows(), sources, wanted);
@@ -93,7 +93,7 @@ impl Table {
         let site = state.sites.values().next().map(|row| Arc::clone(&row.site));
         drop(state);
         if wanted.of == Of::Queue {
-            crate::staffing::fill_queues(context, wanted, self.scope.client(), &mut list)?;
+            crate::staffing::fill_queues(context, wanted, &self.scope, &mut list)?;
         }
         let columns = ("Figures", report_columns::figures(&list));
         let mut sheet = Sheet::create(path, self.format, columns, &self.zone)?;

@@ -107,6 +107,8 @@ fn exchange() -> (Kept, Month) {
             applied_at,
             site: Arc::new(site(call)),
             text: String::new(),
+            tenures: Arc::default(),
+            delegated_routes: [].into(),
         };
         let key = (Table::Site, site_key(&"t".into(), version));
         rows.0.insert(key, encode_row(&row));
@@ -317,6 +319,8 @@ fn a_month_is_named_by_the_clock_of_the_site() {
         applied_at: TimeMs(0),
         site: Arc::new(site),
         text: String::new(),
+        tenures: Arc::default(),
+        delegated_routes: [].into(),
     };
     state.sites.insert(Arc::new(row));
     let now = TimeMs(1_793_462_400_000);

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use strowger_core::acd::agent::{Activity, AgentRow};
 use strowger_core::ids::{ClientName, QueueName};
 use strowger_core::security::access::{Author, TokenSpec};
+use strowger_core::security::tenure::NameKind;
 use strowger_core::site::Site;
 use strowger_core::state::State;
 
@@ -35,8 +36,8 @@ pub fn visible_clients(state: &State, site: &Site, scope: &AccessScope) -> BTree
     match scope {
         AccessScope::Everything => site.clients.keys().cloned().collect(),
         AccessScope::Client(part) => [part.name.clone()].into(),
-        AccessScope::Queues(queues) => queues.iter().filter_map(owner).collect(),
-        AccessScope::Agent(id) => {
+        AccessScope::Queues(queues, _) => queues.iter().filter_map(owner).collect(),
+        AccessScope::Agent(id, _) => {
             let Some(agent) = state.agents.get(&(site.tenant.clone(), id.clone())) else {
                 return BTreeSet::new();
             };
@@ -75,9 +76,24 @@ pub fn is_suspended(state: &State, access: &TokenSpec) -> bool {
                 .get(name)
                 .is_some_and(|queue| queue.invites(name, agent, usize::MAX))
     };
-    site.clients
-        .iter()
-        .any(|(name, spec)| name != employer && spec.queues.iter().any(serves))
+    // An agent who has just moved may still be on a call of the previous client.
+    let is_finishing = |row: &AgentRow| {
+        let call = state.call_at(row).map(|call| call.id).or(row
+            .workplace
+            .last
+            .as_ref()
+            .map(|last| last.call));
+        call.is_some_and(|call| {
+            !state
+                .tenures(&access.tenant)
+                .has_custody_of(NameKind::Agent, id.as_str(), call.0)
+        }) && current_client(state, row).is_some_and(|client| client != *employer)
+    };
+    row.is_some_and(is_finishing)
+        || site
+            .clients
+            .iter()
+            .any(|(name, spec)| name != employer && spec.queues.iter().any(serves))
         || site.records.campaigns.values().any(|campaign| {
             campaign.invites(id, agent)
                 && site
@@ -120,7 +136,7 @@ impl NodeContext {
     }
 
     pub(crate) fn check_suspension(&self, bearer: &Bearer) -> Result<(), Refused> {
-        let (Author::Token(id), AccessScope::Agent(_)) = (bearer.author, &bearer.scope) else {
+        let (Author::Token(id), AccessScope::Agent(..)) = (bearer.author, &bearer.scope) else {
             return Ok(());
         };
         let state = self.state.read();

@@ -11,6 +11,7 @@ use strowger_core::time::TimeMs;
 
 use crate::call::cdr_search::{Filter, Order, Search};
 use crate::limits;
+use crate::security::access_scope::AccessScope;
 
 /// CDRs decoded at a time.
 const BATCH: usize = 500;
@@ -21,6 +22,8 @@ pub struct Viewer<'a> {
     pub site: &'a Site,
     /// The agent.
     pub agent: &'a AgentId,
+    /// The scope of the agent's login.
+    pub scope: &'a AccessScope,
     /// False if the privacy settings hide customers' names.
     pub sees_names: bool,
 }
@@ -37,7 +40,14 @@ impl Viewer<'_> {
         let mut calls = Vec::new();
         for _ in 0..limits::RECORDS_PER_PORTION / BATCH {
             for (_, cdr) in search.portion(rows, BATCH) {
-                calls.extend(self.past_call(rows, &cdr, extension));
+                let id = cdr.call.0;
+                if self
+                    .scope
+                    .sees_own_row(id, cdr.client.as_ref(), |scope| scope.sees_record(&cdr))
+                {
+                    let extension = extension.filter(|own| self.scope.had_extension(own, id));
+                    calls.extend(self.past_call(rows, &cdr, extension));
+                }
                 if calls.len() == limits::DESK_HISTORY_PAGE {
                     let cursor = Some(cdr.id.0.to_string());
                     return DeskHistory { calls, cursor };

@@ -155,7 +155,7 @@ pub async fn begin(
     headers: HeaderMap,
 ) -> Result<Json<api::DeskPhone>, Refused> {
     let bearer = Bearer::present()?;
-    let (Author::Token(token), AccessScope::Agent(_)) = (bearer.author, &bearer.scope) else {
+    let (Author::Token(token), AccessScope::Agent(..)) = (bearer.author, &bearer.scope) else {
         let next = "sign in to the agent desktop with an agent token";
         return Err(Refused::bad_request(
             "the softphone requires an agent token",

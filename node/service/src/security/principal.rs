@@ -111,7 +111,10 @@ impl Bearer {
 /// The things that the bearer of the present request sees; nothing if it carries no token.
 pub fn scope() -> AccessScope {
     let bearer = Bearer::present();
-    bearer.map_or(AccessScope::Queues(BTreeSet::new()), |bearer| bearer.scope)
+    bearer.map_or(
+        AccessScope::Queues(BTreeSet::new(), std::sync::Arc::default()),
+        |bearer| bearer.scope,
+    )
 }
 
 /// Lets work of the present request go on even if nobody awaits the answer any more.
@@ -293,7 +296,7 @@ impl NodeContext {
         let dials_from_hot_desk = kind == "call_dial"
             && text("extension").is_some_and(|extension| self.is_own_hot_desk(&bearer, extension));
         let is_place = |name: &str| name == "extension" && (is_free || dials_from_hot_desk);
-        if let (AccessScope::Agent(agent), Some(extension)) = (&bearer.scope, text("extension"))
+        if let (AccessScope::Agent(agent, _), Some(extension)) = (&bearer.scope, text("extension"))
             && text("agent").is_some()
             && !self.works_at(agent, extension)
         {
@@ -323,7 +326,7 @@ impl NodeContext {
 
     /// True if the bearer is an agent who has signed in at this extension with a PIN.
     pub fn is_own_hot_desk(&self, bearer: &Bearer, extension: &str) -> bool {
-        let AccessScope::Agent(agent) = &bearer.scope else {
+        let AccessScope::Agent(agent, _) = &bearer.scope else {
             return false;
         };
         let state = self.state.read();
@@ -394,12 +397,12 @@ fn judged_as<'f>(command: &str, scope: &AccessScope, field: &'f str) -> Option<&
         ) => None,
         // An agent may pick up or decline a caller who still waits, and say who it is.
         ("answer" | "decline" | "call_hangup" | "call_leg" | "call_customer", "call")
-            if matches!(scope, AccessScope::Agent(_)) =>
+            if matches!(scope, AccessScope::Agent(..)) =>
         {
             Some("calls")
         }
         // An agent chooses among the customers with the caller's number.
-        ("call_customer", "customer") if matches!(scope, AccessScope::Agent(_)) => None,
+        ("call_customer", "customer") if matches!(scope, AccessScope::Agent(..)) => None,
         _ => Some(field),
     }
 }
@@ -413,7 +416,7 @@ fn may_change(state: &State, scope: &AccessScope, kind: &str, name: &str) -> boo
     };
     match kind {
         "call" => state.calls.get(&id).is_some_and(|call| {
-            let is_agent = matches!(scope, AccessScope::Agent(_));
+            let is_agent = matches!(scope, AccessScope::Agent(..));
             !is_agent || !call.is_waiting()
         }),
         "callback" | "callbacks" => state.callbacks.contains_key(&id),
@@ -436,7 +439,7 @@ fn of_row(state: &State, row: &TokenRow) -> Bearer {
         author: Author::Token(row.id),
         name: row.label(),
         role: row.spec.role,
-        scope: AccessScope::of(state, &row.spec),
+        scope: AccessScope::of(state, row),
         // A client company's reader also gets its cases and recordings.
         mask: Mask::of_role(state, row.spec.role)
             .hiding_content(row.spec.role == Role::Reader && row.spec.client.is_none()),

@@ -98,7 +98,7 @@ impl NodeContext {
             Action::EndTalk { draft, .. } => *draft == Some(true),
             _ => false,
         };
-        if is_typed && matches!(bearer.scope, AccessScope::Agent(_)) {
+        if is_typed && matches!(bearer.scope, AccessScope::Agent(..)) {
             return Ok(());
         }
         self.count_change(&bearer)
@@ -114,8 +114,8 @@ impl NodeContext {
         }
         let allowance = &self.allowance;
         let (given, most) = match bearer.scope {
-            AccessScope::Agent(_) => (&allowance.agents, AGENT.0),
-            AccessScope::Everything | AccessScope::Queues(_) | AccessScope::Client(_) => {
+            AccessScope::Agent(..) => (&allowance.agents, AGENT.0),
+            AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) => {
                 (&allowance.others, OTHERS.0)
             }
         };

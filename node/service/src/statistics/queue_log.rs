@@ -11,6 +11,7 @@ use strowger_core::call::{Desired, ExitCause, LegRole, LegRow};
 use strowger_core::ids::{AgentId, LegId, QueueName};
 use strowger_core::operations::event::{EventRow, Value};
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::security::tenure::NameKind;
 use strowger_core::site::Site;
 use strowger_core::state::decode_row;
 use strowger_core::statistics::counted::Counted;
@@ -21,6 +22,7 @@ use strowger_platform::masking::Mask;
 use crate::call::cdr_search::{ended_before, ended_since, scan_from};
 use crate::error::Refused;
 use crate::limits::PAGE_MAX;
+use crate::security::access_scope::event_id;
 use crate::security::principal::Bearer;
 
 /// Queue calls per export, which is sorted in memory at about 1 KB each.
@@ -105,7 +107,7 @@ impl Export {
         let queue = entered
             .queue
             .as_ref()
-            .filter(|queue| self.bearer.scope.has_queue(queue))?;
+            .filter(|queue| self.bearer.scope.had_queue(queue, cdr.call.0))?;
         let (id, number) = caller(cdr);
         let number = field(&self.bearer.mask.text(number));
         let mut lines = vec![self.line(
@@ -172,9 +174,9 @@ impl Export {
                 return lines;
             };
             after = Some(last.clone());
-            for event in page
+            for (position, event) in page
                 .iter()
-                .filter_map(|(_, row)| decode_row::<EventRow>(row))
+                .filter_map(|(key, row)| Some((event_id(key), decode_row::<EventRow>(row)?)))
             {
                 if event.at >= self.period.end {
                     return lines;
@@ -190,7 +192,13 @@ impl Export {
                     .or_default()
                     .apply(&event, &spec.queues)
                 {
-                    if event.at >= self.period.start && self.bearer.scope.has_queue(&queue) {
+                    if event.at >= self.period.start
+                        && self.bearer.scope.had_queue(&queue, position)
+                        && self
+                            .bearer
+                            .scope
+                            .sees_name_at(NameKind::Agent, agent.as_str(), position)
+                    {
                         lines.push(self.line(event.at, id, &queue, Some(&agent), text));
                     }
                 }

@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 use strowger_api::{EditOp, SITE_SPOKEN, SiteEdit};
 use strowger_core::ids::{AgentId, ClientName, Extension, QueueName};
+use strowger_core::security::tenure::NameKind;
+use strowger_core::state::State;
 use strowger_platform::fault::{Fault, code};
 
 use self::scope::Scope;
@@ -67,13 +69,61 @@ pub struct Editor {
     pub client: Option<ClientName>,
     /// The token is that client's administrator.
     pub is_client_admin: bool,
-    /// Extensions with a registered phone, which are not spare.
+    /// Extensions with a registered or provisioned phone, which are not spare.
     pub registered: BTreeSet<Extension>,
+    /// Extensions with voicemail, which outlasts its box.
+    pub with_voicemail: BTreeSet<Extension>,
+    /// Extensions with a message, even a retained one, that arrived while they had no agent.
+    pub with_private_voicemail: BTreeSet<Extension>,
+    /// Extensions whose forwarding leads to an external number.
+    pub forwarded_outside: BTreeSet<Extension>,
     /// Agents that have a login.
     pub logins: BTreeSet<AgentId>,
 }
 
 impl Editor {
+    /// An unscoped supervisor, with what the state knows about the use of extensions and agents.
+    pub fn in_state(state: &State) -> Self {
+        let mut editor = Self::default();
+        let Some(active) = state.sites.values().next() else {
+            return editor;
+        };
+        let provisioned = state.phones.values().flat_map(|row| &row.spec.extensions);
+        editor.registered = state
+            .registrations
+            .keys()
+            .map(|key| &key.1)
+            .chain(provisioned)
+            .cloned()
+            .collect();
+        editor.logins = state
+            .users
+            .values()
+            .filter_map(|user| user.access.agent.clone())
+            .collect();
+        for row in state.messages.values() {
+            let number = row.mailbox.as_str();
+            if row.removal.is_none() {
+                editor.with_voicemail.insert(number.into());
+            }
+            let term = active
+                .tenures
+                .term_at(NameKind::Extension, number, row.id.0);
+            if term.is_none_or(|term| !term.ownership.has_kind(NameKind::Agent)) {
+                editor.with_private_voicemail.insert(number.into());
+            }
+        }
+        for (_, number) in state.forwarding.keys() {
+            if state
+                .forwarding_chain(&active.site, number, number.as_str())
+                .is_external
+            {
+                editor.forwarded_outside.insert(number.clone());
+            }
+        }
+        editor
+    }
+
     /// Applies edits to a draft.
     ///
     /// # Errors
@@ -238,8 +288,9 @@ impl Editor {
                     )));
                 }
                 if !scope.may_refer(key, value) {
+                    let reason = scope.reason_against(key, value);
                     return Err(forbidden(&format!(
-                        "use {value:?} in `{key}` of {section} {name}"
+                        "use {value:?} in `{key}` of {section} {name}{reason}"
                     )));
                 }
             }

@@ -236,7 +236,7 @@ fn supervisors_are_limited_to_their_scope() {
         ("update agent both wrap_s=1", true, false),
         ("delete agent both", true, false),
         ("update agent s1 extension=1001", true, false),
-        ("update agent s1 extension=2001", true, false),
+        ("update agent s1 extension=2001", false, false),
         ("update menu top play=../new.wav", true, false),
         ("create holiday office:2027-12-25", true, false),
         ("update queue sales music=people.csv", false, false),

@@ -113,6 +113,7 @@ mod tests {
             seen_at: TimeMs(1),
             is_silent: false,
             server: Some(server.to_owned()),
+            token: None,
         };
         state.registrations.insert(RegistrationRow {
             tenant: "t".into(),

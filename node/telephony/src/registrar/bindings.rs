@@ -276,6 +276,7 @@ mod tests {
             seen_at,
             is_silent: false,
             server: None,
+            token: None,
         }
     }
 

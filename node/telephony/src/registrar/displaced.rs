@@ -224,6 +224,7 @@ mod tests {
             seen_at: NOW,
             is_silent: false,
             server: None,
+            token: None,
         }
     }
 

@@ -153,6 +153,8 @@ mod tests {
         let mut state = State::default();
         let read = strowger_site::read("site.toml", SITE, &BTreeMap::new());
         state.sites.insert(Arc::new(SiteRow {
+            tenures: Arc::default(),
+            delegated_routes: [].into(),
             version: 1,
             applied_at: TimeMs(0),
             site: Arc::new(read.expect("valid").site),
@@ -191,6 +193,7 @@ mod tests {
                 seen_at: TimeMs(now),
                 is_silent: false,
                 server: None,
+                token: None,
             };
             state.registrations.insert(RegistrationRow {
                 tenant: "t".into(),

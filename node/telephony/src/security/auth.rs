@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::{Instant, SystemTime};
 
 use strowger_core::call::{Caller, Cause};
-use strowger_core::ids::{Extension, Mac, TenantId};
+use strowger_core::ids::{Extension, Mac, TenantId, TokenId};
 use strowger_core::pbx::dial_plan::is_public;
 use strowger_core::site::{DigestAlgorithm, Site};
 use strowger_dialplan::numbering;
@@ -290,6 +290,8 @@ pub struct LoggedIn {
     pub extension: Extension,
     /// The account is that of a phone that sets itself up.
     pub is_of_phone: bool,
+    /// The session or token behind a softphone's account.
+    pub token: Option<TokenId>,
 }
 
 /// True if a request may have the answer to a challenge. Any other is refused by [`log_in`] at once.
@@ -326,9 +328,11 @@ pub fn log_in(
     if !site.admits(&extension, transport_of(flow.protocol)) {
         return Err(in_clear(incoming));
     }
+    let account = Extension::from(cut(&answer.user));
     Ok(LoggedIn {
         extension,
-        is_of_phone: phone_of(site, &Extension::from(cut(&answer.user))).is_some(),
+        is_of_phone: phone_of(site, &account).is_some(),
+        token: page_of(site, &account).map(|login| login.token()),
     })
 }
 

@@ -121,6 +121,7 @@ mod tests {
             seen_at: TimeMs(1),
             is_silent: false,
             server: None,
+            token: None,
         };
         state.registrations.insert(RegistrationRow {
             tenant: "t".into(),

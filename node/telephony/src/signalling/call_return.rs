@@ -97,6 +97,8 @@ mod tests {
         let site = Arc::new(site());
         let mut state = State::default();
         state.sites.insert(Arc::new(SiteRow {
+            tenures: Arc::default(),
+            delegated_routes: [].into(),
             version: 1,
             applied_at: TimeMs(0),
             site: Arc::clone(&site),

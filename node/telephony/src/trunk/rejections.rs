@@ -354,6 +354,8 @@ mod tests {
     fn state_with(site: Site) -> State {
         let mut state = State::default();
         state.sites.insert(Arc::new(SiteRow {
+            tenures: Arc::default(),
+            delegated_routes: [].into(),
             version: 1,
             applied_at: TimeMs(0),
             site: Arc::new(site),

@@ -270,6 +270,8 @@ mod tests {
         corrected.keep_realm(&site("first.example"));
         let mut state = State::default();
         state.sites.insert(Arc::new(SiteRow {
+            tenures: Arc::default(),
+            delegated_routes: [].into(),
             version: 2,
             applied_at: TimeMs(0),
             site: Arc::new(corrected),

@@ -96,6 +96,8 @@ mod tests {
     fn in_force(state: &mut State, version: u64) {
         let read = strowger_site::read("site.toml", SITE, &BTreeMap::new());
         state.sites.insert(Arc::new(SiteRow {
+            tenures: Arc::default(),
+            delegated_routes: [].into(),
             version,
             applied_at: TimeMs(0),
             site: Arc::new(read.expect("valid").site),

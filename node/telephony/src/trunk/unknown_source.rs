@@ -124,6 +124,8 @@ mod tests {
     fn told(callers: &NoAccount, sources: &str, now: u64) -> Option<String> {
         let (conditions, mut state) = (Conditions::default(), State::default());
         state.sites.insert(Arc::new(SiteRow {
+            tenures: Arc::default(),
+            delegated_routes: [].into(),
             version: 1,
             applied_at: TimeMs(0),
             site: Arc::new(site(sources)),

@@ -8,6 +8,7 @@ use crate::ids::{AgentId, CallId, HoursName, QueueName};
 use crate::ivr::speech::Announcement;
 use crate::limits;
 use crate::operations::event::Value;
+use crate::security::tenure::NameKind;
 use crate::site::{RungFirst, Site};
 use crate::state::{Of, State};
 
@@ -118,8 +119,10 @@ impl State {
     /// A site has been put in force: callbacks of queues that offer none any more are suspended,
     /// and those of queues that offer them again resume. An attempt in progress goes on.
     pub(crate) fn site_callbacks(&mut self, site: &Site) {
+        let tenures = self.tenures(&site.tenant);
         let stands = |row: &CallbackRow| {
-            let spec = site.queues.get(&row.queue);
+            let is_own = tenures.has_custody_of(NameKind::Queue, row.queue.as_str(), row.id.0);
+            let spec = site.queues.get(&row.queue).filter(|_| is_own);
             spec.is_some_and(|spec| spec.treatment.callback.is_some() || row.from_outage)
                 || matches!(row.state, CallbackState::Dialling { .. })
         };

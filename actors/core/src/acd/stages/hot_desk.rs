@@ -48,7 +48,7 @@ impl State {
             return self.feature_code(id, FeatureCode::SignIn, station);
         };
         let language = self.language_of(station, user.agent_key().as_ref());
-        if user.pin.is_none() || user.is_pin_locked(self.meta.now) {
+        if user.pin.is_none() || user.is_disabled || user.is_pin_locked(self.meta.now) {
             return self.refuse_hot_desk(id, language);
         }
         self.prompt_for_pin(id, language, 0);
@@ -107,7 +107,7 @@ impl State {
         let mut user = self.hot_desk_user(&call.to)?.clone();
         let agent = user.agent_key()?;
         // Parallel calls may have caused a lockout since the prompt.
-        if user.is_pin_locked(now) {
+        if user.is_disabled || user.is_pin_locked(now) {
             self.refuse_hot_desk(id, language);
         } else if is_right {
             user.pin_failures = None;

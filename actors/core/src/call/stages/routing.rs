@@ -228,6 +228,7 @@ impl State {
             return false;
         };
         match self.forward_leads(id, &forwarded.by, &forwarded.to) {
+            to if self.exceeds_delegation(id, forwarded, &to) => false,
             Destination::Extension(extension) => {
                 let is_circle = self.has_been_at(id, &extension, forwarded);
                 !is_circle && self.reach(id, &extension, Some(forwarded)).is_none()

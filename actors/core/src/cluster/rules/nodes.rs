@@ -1,5 +1,6 @@
 //! Nodes, service addresses and sites.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use crate::limits;
 use crate::operations::event::Value;
 use crate::operations::removed::Removal;
 use crate::ports::Rows;
+use crate::security::tenure::NameKind;
 use crate::site::{AgentSpec, Site, TakeoverMode};
 use crate::state::command::{Refusal, Reply, SiteApply};
 use crate::state::{Deadline, SiteRow, State, Wake};
@@ -311,6 +313,12 @@ impl State {
             applied_at: self.meta.now,
             site: apply.site,
             text: apply.text,
+            tenures: match (leaving, rollback) {
+                // A level-1 rollback does not say which version returns.
+                (RemovalMode::Kept, None) => self.tenures(&tenant),
+                _ => Arc::new(self.tenures_after(&site, rollback)),
+            },
+            delegated_routes: self.delegated_routes_after(&site),
         };
         let before = self.sites.get(&tenant).map(|row| Arc::clone(&row.site));
         let gone = before.iter().flat_map(|site| site.extensions.keys());
@@ -332,9 +340,13 @@ impl State {
             version,
             at: self.meta.now,
         };
-        if self.has_level(2) {
-            self.retain_removed(rows, &site, removal, leaving);
-        }
+        // The next holder of a name that a rollback has freed inherits no data either.
+        let data = if rollback.is_some() && self.has_level(3) {
+            RemovalMode::Forgotten
+        } else {
+            leaving
+        };
+        self.retire_predecessors(rows, &site, removal, data);
         if let Some(version) = rollback {
             self.restore_removed(&site, version);
         }
@@ -346,21 +358,21 @@ impl State {
         self.site_agents(&tenant, &site);
         self.site_trunks(&site);
         self.site_usage(&site);
-        self.site_forwarding(&site, leaving);
-        if leaving == RemovalMode::Forgotten {
+        self.site_forwarding(&site, data);
+        if data == RemovalMode::Forgotten {
             self.site_mailboxes(&site, removal);
         }
         self.site_subscriptions(&site);
         self.site_phones(&site);
         self.site_callbacks(&site);
-        self.site_tokens(&site, leaving);
+        self.site_tokens(&site, data);
         self.site_users(&site);
         self.site_duties(before.as_deref(), &site, leaving);
         self.site_targets(before.as_deref(), &site);
         self.site_owners(before.as_deref(), &site);
         self.site_rules(before.as_deref(), &site);
         self.site_email_index(before.as_deref(), &site);
-        self.site_provisioning(&site, leaving);
+        self.site_provisioning(&site, data);
         for queue in site.queues.keys() {
             let key = (tenant.clone(), Subject::Queue(queue.clone()));
             if !self.figures.contains_key(&key) {
@@ -372,6 +384,41 @@ impl State {
         self.site_dispatch();
         self.expire_loans();
         Reply::Site { version }
+    }
+
+    /// Retains the rows of removed objects. An object whose name passes to another holder is removed first.
+    fn retire_predecessors(
+        &mut self,
+        rows: &dyn Rows,
+        site: &Site,
+        removal: Removal,
+        leaving: RemovalMode,
+    ) {
+        let tenures = self.tenures(&site.tenant);
+        let mut remaining = Cow::Borrowed(site);
+        for handover in tenures.name_handovers(removal.version) {
+            self.retain_handed_over(&site.tenant, handover, removal);
+            let name = handover.name;
+            match handover.kind {
+                _ if !handover.is_reuse() => {}
+                NameKind::Client => drop(remaining.to_mut().clients.remove(&name.into())),
+                NameKind::Agent => drop(remaining.to_mut().agents.remove(&name.into())),
+                NameKind::Extension => drop(remaining.to_mut().extensions.remove(&name.into())),
+                NameKind::Team | NameKind::Queue | NameKind::Campaign => {}
+            }
+        }
+        if self.has_level(2) {
+            self.retain_removed(rows, &remaining, removal, leaving);
+        }
+        if let Cow::Owned(remaining) = remaining {
+            self.site_registrations(&site.tenant, &remaining);
+            self.site_agents(&site.tenant, &remaining);
+            self.site_usage(&remaining);
+            self.site_subscriptions(&remaining);
+            self.site_tokens(&remaining, leaving);
+            self.site_users(&remaining);
+            self.site_provisioning(&remaining, leaving);
+        }
     }
 
     /// Ends the calls that wait in queues that have left the site: nobody would ever be

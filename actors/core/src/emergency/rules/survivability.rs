@@ -146,6 +146,8 @@ fn local_site(row: &SiteRow) -> Arc<SiteRow> {
     site.clients.clear();
     site.crms.clear();
     Arc::new(SiteRow {
+        tenures: Arc::default(),
+        delegated_routes: [].into(),
         site: Arc::new(site),
         text: String::new(),
         ..*row

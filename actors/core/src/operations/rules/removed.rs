@@ -4,13 +4,17 @@
 //! change touches them.
 
 use crate::cluster::rules::nodes::RemovalMode;
-use crate::ids::Extension;
+use crate::ids::{Extension, TenantId};
 use crate::operations::removed::{Removal, RemovedContent, RemovedRow};
 use crate::operations::rules::progress::duties;
+use crate::pbx::forwarding::ForwardingRow;
 use crate::ports::Rows;
+use crate::security::access::TokenSpec;
+use crate::security::tenure::{NameHandover, NameKind, Tenures};
 use crate::site::Site;
 use crate::state::engine::store::phone_secret;
 use crate::state::{Deadline, State};
+use crate::voicemail::mailbox::MessageRow;
 
 impl RemovedContent {
     /// True if `site` has every object to which the row belongs.
@@ -24,6 +28,35 @@ impl RemovedContent {
             Self::User(row) => row.access.has_owner_in(site),
             Self::Progress(row) => duties(site).any(|duty| duty == row.duty),
             Self::Hours(row) => site.hours.contains_key(&row.times.name),
+        }
+    }
+
+    /// True if those objects are the ones that had their names in site `version`.
+    fn has_holder_in(&self, tenures: &Tenures, version: u64) -> bool {
+        let resumes =
+            |kind: NameKind, name: &str| tenures.resumes(kind, name, version, |term| term.holder);
+        let has = |extension: &Extension| resumes(NameKind::Extension, extension.as_str());
+        let grants = |spec: &TokenSpec| {
+            spec.agent
+                .iter()
+                .all(|id| resumes(NameKind::Agent, id.as_str()))
+                && spec
+                    .client
+                    .iter()
+                    .all(|name| resumes(NameKind::Client, name.as_str()))
+        };
+        match self {
+            Self::Forwarding(row) => tenures.resumes(
+                NameKind::Extension,
+                row.extension.as_str(),
+                version,
+                |term| term.custody,
+            ),
+            Self::Usage(row) => has(&row.extension),
+            Self::Phone(row, _) => row.spec.extensions.iter().all(has),
+            Self::Token(row) => grants(&row.spec),
+            Self::User(row) => grants(&row.access),
+            Self::Progress(_) | Self::Hours(_) => true,
         }
     }
 }
@@ -80,24 +113,61 @@ impl State {
             {
                 *secret = self.secret(rows, &(tenant.clone(), phone_secret(row.spec.mac)));
             }
-            // Not minted: one entry mints fewer ids than a large site has rows.
-            let id = self.removed.keys().next_back().map_or(1, |last| last + 1);
-            self.removed.insert(RemovedRow {
-                id,
-                tenant: tenant.clone(),
-                removal,
-                content,
-            });
+            self.retain_row(tenant, removal, content);
         }
+    }
+
+    /// Takes the voicemail and forwarding of a name that has changed hands out of use.
+    pub(crate) fn retain_handed_over(
+        &mut self,
+        tenant: &TenantId,
+        handover: NameHandover<'_>,
+        removal: Removal,
+    ) {
+        let messages: Vec<_> = self
+            .handed_over_messages(tenant, handover)
+            .map(MessageRow::key)
+            .collect();
+        for key in messages {
+            if let Some(row) = self.messages.get_mut(&key) {
+                row.removal = Some(removal);
+            }
+        }
+        if handover.kind == NameKind::Agent
+            && let Some(agent) = self.agents.get_mut(&(tenant.clone(), handover.name.into()))
+        {
+            // The agent list shows these counters to the new client.
+            (agent.calls, agent.talk_ms) = (0, 0);
+        }
+        let key = (tenant.clone(), Extension::from(handover.name));
+        if handover.kind == NameKind::Extension
+            && let Some(row) = self.forwarding.get(&key).cloned()
+        {
+            self.retain_row(tenant, removal, RemovedContent::Forwarding(row));
+            self.store_forwarding(ForwardingRow::new(key.0, key.1));
+        }
+    }
+
+    fn retain_row(&mut self, tenant: &TenantId, removal: Removal, content: RemovedContent) {
+        // Not minted: one entry mints fewer ids than a large site has rows.
+        let id = self.removed.keys().next_back().map_or(1, |last| last + 1);
+        self.removed.insert(RemovedRow {
+            id,
+            tenant: tenant.clone(),
+            removal,
+            content,
+        });
     }
 
     /// Restores what was removed after `version`, to which the site is being rolled back.
     pub(crate) fn restore_removed(&mut self, site: &Site, version: u64) {
         self.restore_messages(site, version);
+        let tenures = self.tenures(&site.tenant);
         let returning = self.removed.values().filter(|row| {
             row.tenant == site.tenant
                 && version < row.removal.version
                 && row.content.has_owner_in(site)
+                && row.content.has_holder_in(&tenures, row.removal.version - 1)
         });
         // Newest first, so that the row closest to `version` wins.
         let returning: Vec<u64> = returning.rev().map(|row| row.id).collect();

@@ -5,12 +5,13 @@ use std::net::IpAddr;
 
 use crate::acd::rules::offer::is_failure;
 use crate::call::{Cause, Desired, LegRole, LegRow};
-use crate::ids::{CallId, Extension, TenantId};
+use crate::ids::{CallId, Extension, TenantId, TokenId};
 use crate::operations::event::Value;
 use crate::pbx::phone::PhoneName;
 use crate::pbx::registration::{Binding, Register, RegisterRefusal, Registered, RegistrationRow};
 use crate::site::Site;
 use crate::state::command::{Refusal, Reply};
+use crate::state::engine::store::earlier_secret;
 use crate::state::{Deadline, Of, State};
 
 impl State {
@@ -30,6 +31,10 @@ impl State {
         if site.is_some_and(|site| !site.admits(&wish.extension, wish.flow.transport)) {
             let why = format!("{} has to register over TLS", wish.extension);
             return Reply::Refused(Refusal::Conflict(why));
+        }
+        let mut tokens = wish.contacts.iter().filter_map(|contact| contact.token);
+        if tokens.any(|token| !self.is_softphone_of(token, &wish.extension)) {
+            return Reply::Refused(Refusal::Unauthorized);
         }
         let now = self.meta.now;
         let empty = RegistrationRow {
@@ -73,23 +78,59 @@ impl State {
     }
 
     /// A site is in force: phones that registered in the clear leave the extensions that do not
-    /// allow it any more.
+    /// allow it any more, and softphones leave those that are no longer their agent's.
     pub(crate) fn site_transports(&mut self, tenant: &TenantId, site: &Site) {
-        let admits = |row: &RegistrationRow, binding: &Binding| {
-            site.admits(&row.extension, binding.flow.transport)
-        };
-        let rows = self.registrations.values();
-        let rows = rows.filter(|row| row.tenant == *tenant);
-        let rows = rows.filter(|row| row.bindings.iter().any(|one| !admits(row, one)));
-        let rows: Vec<RegistrationRow> = rows.cloned().collect();
-        for row in rows {
-            let stay = row.bindings.iter().filter(|one| admits(&row, one));
-            let bindings: Vec<Binding> = stay.cloned().collect();
-            if bindings.is_empty() {
+        self.drop_bindings(|state, (of, extension), binding| {
+            let has_moved = binding
+                .token
+                .is_some_and(|token| !state.is_softphone_of(token, extension));
+            of == tenant && (has_moved || !site.admits(extension, binding.flow.transport))
+        });
+    }
+
+    /// True if the token exists, and this is its agent's extension.
+    fn is_softphone_of(&self, token: TokenId, extension: &Extension) -> bool {
+        let spec = self.tokens.get(&token).map(|row| &row.spec);
+        let agent = spec.and_then(|spec| self.site(&spec.tenant)?.agents.get(spec.agent.as_ref()?));
+        agent.is_some_and(|agent| agent.extension.as_ref() == Some(extension))
+    }
+
+    /// Softphones of the agent desktop stay registered, because they do not use this password.
+    pub(crate) fn reset_sip_password(
+        &mut self,
+        key: &Of<Extension>,
+        sealed: Vec<u8>,
+        former: Option<Vec<u8>>,
+    ) -> Reply {
+        let spec = self
+            .site(&key.0)
+            .and_then(|site| site.extensions.get(&key.1));
+        if spec.is_none_or(|spec| spec.contact.is_some()) {
+            return Reply::Refused(Refusal::Stale);
+        }
+        let aside = (key.0.clone(), earlier_secret(&key.1, 0));
+        self.batch
+            .secrets
+            .extend([(key.clone(), Some(sealed)), (aside, former)]);
+        self.event("extension.password_reset", &key.1, []);
+        self.drop_bindings(|_, own, binding| own == key && binding.token.is_none());
+        Reply::Done
+    }
+
+    /// Ends bindings before they expire.
+    pub(crate) fn drop_bindings(
+        &mut self,
+        is_void: impl Fn(&Self, &Of<Extension>, &Binding) -> bool,
+    ) {
+        let rows = self.registrations.iter();
+        let rows = rows.filter(|(key, row)| row.bindings.iter().any(|one| is_void(self, key, one)));
+        let rows: Vec<_> = rows.map(|(key, row)| (key.clone(), row.clone())).collect();
+        for (key, mut row) in rows {
+            row.bindings.retain(|one| !is_void(self, &key, one));
+            if row.bindings.is_empty() {
                 self.event("phone.left", &row.extension, []);
             }
-            let key = (tenant.clone(), row.extension.clone());
-            self.store_registration(key, RegistrationRow { bindings, ..row });
+            self.store_registration(key, row);
         }
     }
 

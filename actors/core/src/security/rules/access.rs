@@ -163,6 +163,9 @@ impl State {
             self.event(event, row.id, [("name", row.spec.name.into())]);
         }
         self.end_listening_with(Some(row.id));
+        if row.spec.agent.is_some() {
+            self.drop_bindings(|_, _, binding| binding.token == Some(row.id));
+        }
     }
 
     /// Replaces the admin token by another one.

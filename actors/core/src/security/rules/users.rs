@@ -6,7 +6,8 @@ use crate::ids::TokenId;
 use crate::ports::{Rows, Table};
 use crate::security::access::{AuditRow, TokenRow, TokenSpec};
 use crate::security::user::{
-    Credential, INVITATION_MS, NewUser, SESSION_MS, SESSIONS_MAX, USERS_MAX, UserChange, UserRow,
+    Credential, INVITATION_MS, Inviter, NewUser, SESSION_MS, SESSIONS_MAX, USERS_MAX, UserChange,
+    UserRow,
 };
 use crate::site::Site;
 use crate::state::command::{Refusal, Reply};
@@ -45,6 +46,8 @@ impl State {
             pin: None,
             pin_failures: None,
             last_login_at: None,
+            is_disabled: false,
+            inviter: self.scoped_inviter(id),
         };
         if let Err(refusal) = self.check_user(&user) {
             return Reply::Refused(refusal);
@@ -56,6 +59,12 @@ impl State {
         );
         self.users.insert(user);
         Reply::Done
+    }
+
+    /// The author of the current command, if limited to queues.
+    fn scoped_inviter(&self, first_id: u64) -> Option<Inviter> {
+        let queues = self.tokens.get(&self.batch.token?)?.spec.queues.clone();
+        (self.has_level(3) && !queues.is_empty()).then_some(Inviter { first_id, queues })
     }
 
     fn check_user(&self, user: &UserRow) -> Result<(), Refusal> {
@@ -168,7 +177,17 @@ impl State {
                 (user.pin, user.pin_failures) = (None, None);
                 self.batch.secrets.push((user.totp_secret(), None));
                 self.fence_logins(&mut user, None);
+                user.inviter = self.scoped_inviter(user.revision);
                 "reset"
+            }
+            UserChange::Disable => {
+                self.log_out_user(&user);
+                (user.is_disabled, user.revision) = (true, self.mint());
+                "disabled"
+            }
+            UserChange::Enable => {
+                (user.is_disabled, user.revision) = (false, self.mint());
+                "enabled"
             }
         };
         self.users.insert(user);
@@ -183,6 +202,9 @@ impl State {
         totp_step: Option<u64>,
         enrol: Option<Credential>,
     ) -> Result<(), Refusal> {
+        if user.is_disabled {
+            return Err(Refusal::Unauthorized);
+        }
         if user.totp_step.is_some() {
             if totp_step <= user.totp_step {
                 return Err(Refusal::Stale);

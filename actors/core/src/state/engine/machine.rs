@@ -749,6 +749,12 @@ impl State {
                 host,
             } => self.host_told((node, incarnation), host),
             Command::ClockStep(step) => self.step_clock(rows, step),
+            Command::SipPasswordReset {
+                tenant,
+                extension,
+                sealed,
+                former,
+            } => self.reset_sip_password(&(tenant, extension), sealed, former),
             Command::ConfirmDate(seen) => self.confirm_date(seen),
             Command::Raise { level } => self.raise(level),
             Command::Conditions {
@@ -991,7 +997,9 @@ enum Frequent<'a> {
 /// Encodes a command for a proposal.
 pub fn encode_command(command: &Command) -> Vec<u8> {
     match command {
-        Command::Register(register) => encode_in_order(&Frequent::Register(register)),
+        Command::Register(register) if register.contacts.iter().all(|one| one.token.is_none()) => {
+            encode_in_order(&Frequent::Register(register))
+        }
         _ => encode_row(command),
     }
 }
@@ -1038,7 +1046,9 @@ fn raised_to(command: &[u8]) -> Option<u32> {
 
 fn encode_reply(reply: &Reply) -> Vec<u8> {
     match reply {
-        &Reply::Registered { now, ref bindings } => {
+        &Reply::Registered { now, ref bindings }
+            if bindings.iter().all(|one| one.token.is_none()) =>
+        {
             encode_in_order(&Frequent::Registered { now, bindings })
         }
         _ => encode_row(reply),

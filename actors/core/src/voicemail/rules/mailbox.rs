@@ -13,6 +13,7 @@ use crate::limits;
 use crate::operations::event::Value;
 use crate::operations::removed::Removal;
 use crate::operations::restore_hold::HeldWork;
+use crate::security::tenure::{NameHandover, NameKind};
 use crate::site::{MailboxOwner, MailboxSpec, Script, Site};
 use crate::state::command::{MessageChange, Refusal, Reply};
 use crate::state::{Of, State};
@@ -422,6 +423,18 @@ impl State {
         in_use.filter(|row| row.tenant == site.tenant && !has_owner(site, row))
     }
 
+    /// The voicemail and greetings that a handover takes out of use.
+    pub fn handed_over_messages(
+        &self,
+        tenant: &TenantId,
+        handover: NameHandover<'_>,
+    ) -> impl Iterator<Item = &MessageRow> {
+        let has_mailbox = matches!(handover.kind, NameKind::Extension | NameKind::Queue);
+        let key = (tenant.clone(), MailboxName::from(handover.name));
+        let rows: Vec<&MessageRow> = self.rows_in(&key).filter(|_| has_mailbox).collect();
+        rows.into_iter()
+    }
+
     /// Takes the voicemail of removed mailboxes out of use: another person may get that extension.
     pub(crate) fn site_mailboxes(&mut self, site: &Site, removal: Removal) {
         let orphaned: Vec<MessageKey> = self.orphaned_messages(site).map(MessageRow::key).collect();
@@ -436,8 +449,18 @@ impl State {
 
     /// Restores the voicemail of mailboxes that return with a rollback to `version`.
     pub(crate) fn restore_messages(&mut self, site: &Site, version: u64) {
+        let tenures = self.tenures(&site.tenant);
         let returns = |row: &MessageRow| {
-            let was_there = row.removal.is_some_and(|removal| version < removal.version);
+            let was_there = row.removal.is_some_and(|removal| {
+                let resumes = |kind| {
+                    tenures.resumes(kind, row.mailbox.as_str(), removal.version - 1, |term| {
+                        term.custody
+                    })
+                };
+                version < removal.version
+                    && resumes(NameKind::Extension)
+                    && resumes(NameKind::Queue)
+            });
             was_there && row.tenant == site.tenant && has_owner(site, row)
         };
         for row in self.messages.iter_mut_if(returns) {

@@ -66,7 +66,7 @@ async fn channels(
     let now = context.now();
     let sources = {
         let state = context.state.read();
-        board_sources(&state, now, |name| {
+        board_sources(&state, now, scope, |name| {
             scope.sees_figures(&state, Of::Channel, name)
         })
     };

@@ -50,7 +50,7 @@ pub(crate) fn note(context: &NodeContext, action: &Action) {
 
 /// Leaves out of a call what an agent is not to see: supervisors and withheld numbers.
 pub(crate) fn hide(state: &State, scope: &AccessScope, call: &mut api::Call) {
-    if !matches!(scope, AccessScope::Agent(_)) {
+    if !matches!(scope, AccessScope::Agent(..)) {
         return;
     }
     let row = call.id.parse().ok();

@@ -140,7 +140,7 @@ fn queues(
         return Ok(named);
     }
     match &bearer.scope {
-        AccessScope::Queues(queues) | AccessScope::Client(ClientPart { queues, .. })
+        AccessScope::Queues(queues, _) | AccessScope::Client(ClientPart { queues, .. })
             if !queues.is_empty() =>
         {
             Ok(queues.clone())

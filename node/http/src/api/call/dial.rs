@@ -23,7 +23,7 @@ use crate::limits;
 /// True for somebody who may open the microphone of a phone: the agent who sits there, or an
 /// administrator.
 fn may_open(context: &NodeContext, bearer: &Bearer, extension: &str) -> bool {
-    let AccessScope::Agent(agent) = &bearer.scope else {
+    let AccessScope::Agent(agent, _) = &bearer.scope else {
         return bearer.role == Role::Admin;
     };
     let state = context.state.read();
@@ -69,7 +69,7 @@ fn called_again(
     let station = (tenant.clone(), Extension::from(extension));
     let last = state.last_caller(&station);
     // Agents see no other numbers that end like this one. Supervisors may mean somebody else.
-    let is_agent = matches!(bearer.scope, AccessScope::Agent(_));
+    let is_agent = matches!(bearer.scope, AccessScope::Agent(..));
     let last = last.filter(|last| !is_hidden || is_agent && bearer.mask.text(last) == to.as_str());
     last.map(str::to_owned).ok_or_else(|| {
         let next = match is_hidden {

@@ -41,7 +41,7 @@ pub(crate) async fn passed_on(
         api::Action::CallJoin { to, by, .. } => (to.as_mut(), by),
         _ => return Ok(action),
     };
-    if let AccessScope::Agent(own) = scope() {
+    if let AccessScope::Agent(own, _) = scope() {
         let state = context.state.read();
         let mut agents = state.agents.values().filter(|agent| agent.id == own);
         let extension = agents.next().and_then(|agent| agent.extension.as_ref());

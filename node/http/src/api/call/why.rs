@@ -116,7 +116,7 @@ pub async fn why(State(context): Shared, Path(id): Path<String>) -> One<Vec<api:
     } else if let Some(row) = &row {
         view::call::summary::note_misses(&mut found, &row.counted, &row.legs);
     }
-    found.retain(|one| scope.sees(&state, Thing::Queue(&one.queue)));
+    found.retain(|one| scope.had_queue(&one.queue.as_str().into(), call.0));
     if scope.is_clients() {
         let is_own = match &record {
             Some((_, row)) => scope.sees_record(row),

@@ -189,7 +189,7 @@ async fn visible_case(context: &NodeContext, id: Option<String>) -> Result<Optio
 }
 
 pub(super) fn acting_agent(bearer: &Bearer) -> Option<AgentId> {
-    let AccessScope::Agent(agent) = &bearer.scope else {
+    let AccessScope::Agent(agent, _) = &bearer.scope else {
         return None;
     };
     Some(agent.clone())

@@ -154,7 +154,7 @@ async fn filter(context: &NodeContext, wanted: &CaseQuery) -> Result<Filter, Ref
         }
     }
     filter.owners = match (wanted.mine, wanted.owner.as_deref(), &bearer.scope) {
-        (Some(true), _, AccessScope::Agent(own)) => {
+        (Some(true), _, AccessScope::Agent(own, _)) => {
             let owners = site.owners_of(own).into_iter().map(Some);
             Some(owners.collect())
         }
@@ -315,8 +315,8 @@ impl Desk {
         let (_, site) = desk(context)?;
         let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
         let agent = match &bearer.scope {
-            AccessScope::Agent(own) => Some(own.clone()),
-            AccessScope::Everything | AccessScope::Queues(_) | AccessScope::Client(_) => None,
+            AccessScope::Agent(own, _) => Some(own.clone()),
+            AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) => None,
         };
         Ok(Self {
             site,
@@ -498,7 +498,7 @@ async fn permit(context: &NodeContext, wish: &api::CaseWish) -> Result<(), Refus
         let state = context.state.read();
         match &bearer.scope {
             AccessScope::Everything => true,
-            AccessScope::Agent(own) => {
+            AccessScope::Agent(own, _) => {
                 let at_hand = customer_at_hand(&state, own);
                 at_hand.is_some_and(|(at_hand, _)| at_hand.as_str() == customer)
                     || bearer.scope.sees(&state, Thing::Customer(&customer))
@@ -563,7 +563,7 @@ pub async fn create(
     State(context): Shared,
     Body(mut wish): Body<api::CaseWish>,
 ) -> Result<Json<api::Case>, Refused> {
-    if let (AccessScope::Agent(agent), None, None) =
+    if let (AccessScope::Agent(agent, _), None, None) =
         (Bearer::present()?.scope, &wish.client, &wish.call)
     {
         // A case from a conversation belongs to its client, like one from a call.
@@ -626,6 +626,7 @@ mod tests {
     fn client_company_learns_no_names_of_customers() {
         let acme = AccessScope::Client(ClientPart {
             is_admin: false,
+            history: Arc::default(),
             name: "acme".into(),
             queues: BTreeSet::new(),
         });

@@ -8,7 +8,7 @@ use axum::extract::{Query, State};
 use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::ProductQuery;
-use strowger_core::crm::lead::{self, ASKED, NEXT, OWNER, TalkLead, lead_in, leads_due};
+use strowger_core::crm::lead::{self, ASKED, NEXT, OWNER, TalkLead, lead_in};
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::desktop::rules::outcomes::record_of;
 use strowger_core::ids::{CallId, ClientName, CustomerId, RecordId, TenantId};
@@ -200,8 +200,9 @@ pub(crate) async fn call(
     context.permit_things(&Bearer::present()?, place)?;
     let ((_, site), now) = (desk(context)?, context.now());
     let wanted = RecordId::from(lead.as_str());
+    let scope = Bearer::present()?.scope;
     let number = reading(context, move |rows| {
-        let due = leads_due(rows, &site, &agent, (now, limits::DESK_LEADS));
+        let due = scope.due_leads(rows, &site, &agent, now);
         let mut due = due.into_iter().map(|lead| lead.content);
         let lead = due.find(|lead| lead.id == wanted)?;
         let customer = read_customer(rows, &site.tenant, &lead.customer?)?;

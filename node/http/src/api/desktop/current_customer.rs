@@ -235,7 +235,7 @@ async fn call_back(
     case: &str,
 ) -> Result<CallId, Refused> {
     let bearer = Bearer::present()?;
-    let AccessScope::Agent(agent) = &bearer.scope else {
+    let AccessScope::Agent(agent, _) = &bearer.scope else {
         let what = "only an agent can place this call";
         return Err(Refused::bad_request(what, "use the agent's token"));
     };

@@ -59,6 +59,7 @@ pub async fn call_history(
         let viewer = Viewer {
             site: &site,
             agent: &agent,
+            scope: &bearer.scope,
             sees_names,
         };
         viewer.history(rows, now, query.before.unwrap_or(u64::MAX))

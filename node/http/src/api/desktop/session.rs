@@ -41,8 +41,8 @@ pub async fn desk(
     let named = wanted.agent.filter(|agent| !agent.is_empty());
     let agent = match (named, &bearer.scope) {
         (Some(agent), _) => agent,
-        (None, AccessScope::Agent(own)) => own.to_string(),
-        (None, AccessScope::Everything | AccessScope::Queues(_) | AccessScope::Client(_)) => {
+        (None, AccessScope::Agent(own, _)) => own.to_string(),
+        (None, AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_)) => {
             let next = "write /v1/desk?agent=ID";
             return Err(Refused::bad_request("no agent specified", next));
         }
@@ -51,8 +51,8 @@ pub async fn desk(
     let now = context.now();
     let found = {
         let state = context.state.read();
-        let mut found = view::desktop::desk(&state, now, &agent);
-        if let (Some((desk, rest)), AccessScope::Queues(_)) = (&mut found, &bearer.scope) {
+        let mut found = view::desktop::desk(&state, &bearer.scope, now, &agent);
+        if let (Some((desk, rest)), AccessScope::Queues(..)) = (&mut found, &bearer.scope) {
             let sees = |queue: &str| bearer.scope.sees(&state, Thing::Queue(queue));
             view::desktop::narrow(desk, rest, sees);
         }
@@ -75,8 +75,8 @@ pub async fn desk(
 /// The agent whose token the present request carries.
 pub(crate) fn own_agent() -> Option<AgentId> {
     match scope() {
-        AccessScope::Agent(own) => Some(own),
-        AccessScope::Everything | AccessScope::Queues(_) | AccessScope::Client(_) => None,
+        AccessScope::Agent(own, _) => Some(own),
+        AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) => None,
     }
 }
 
@@ -437,11 +437,20 @@ pub(crate) async fn permit_talk(context: &NodeContext, call: CallId) -> Result<(
         let state = context.state.read();
         match &bearer.scope {
             AccessScope::Everything => true,
-            AccessScope::Agent(own) => {
+            AccessScope::Agent(own, _) => {
                 let key = tenant(&state).map(|tenant| (tenant, own.clone()));
-                key.is_some_and(|key| state.has_talk(&key, call))
+                let agent = key.as_ref().and_then(|key| state.agents.get(key));
+                let is_hidden = agent.is_some_and(|agent| {
+                    agent
+                        .workplace
+                        .last
+                        .as_ref()
+                        .is_some_and(|last| last.call == call)
+                        && !bearer.scope.sees_last_call(&state, agent)
+                });
+                !is_hidden && key.is_some_and(|key| state.has_talk(&key, call))
             }
-            AccessScope::Queues(_) | AccessScope::Client(_) => {
+            AccessScope::Queues(..) | AccessScope::Client(_) => {
                 let name = call.to_string();
                 state.calls.contains_key(&call) && bearer.scope.sees(&state, Thing::Call(&name))
             }
@@ -450,7 +459,7 @@ pub(crate) async fn permit_talk(context: &NodeContext, call: CallId) -> Result<(
     if is_seen {
         return Ok(());
     }
-    if let AccessScope::Agent(_) = bearer.scope {
+    if let AccessScope::Agent(..) = bearer.scope {
         let why = format!("may only update the current or previous call, not {call}");
         return Err(context.forbid(&bearer, &why));
     }
@@ -481,7 +490,7 @@ async fn permit_customer(
     customer: Option<&CustomerId>,
 ) -> Result<(), Refused> {
     let bearer = Bearer::present()?;
-    let AccessScope::Agent(_) = &bearer.scope else {
+    let AccessScope::Agent(..) = &bearer.scope else {
         return Ok(());
     };
     let number = {

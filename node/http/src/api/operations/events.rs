@@ -25,7 +25,7 @@ use strowger_platform::fault::{Fault, code};
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search;
 use strowger_service::error::Refused;
-use strowger_service::security::access_scope::{AccessScope, Watch};
+use strowger_service::security::access_scope::{AccessScope, Watch, event_id};
 use strowger_service::security::principal::Bearer;
 use strowger_service::{NodeContext, view};
 use tokio::time::{Instant, timeout};
@@ -208,6 +208,7 @@ async fn stream(
     // A reader of lists learns no more of customers than lists of calls show.
     let no_customers = bearer.role == Role::Reader || mask.hides_names();
     let mut watch = Watch::new(bearer.scope, bearer.name, no_customers);
+    watch.exclude_namesakes(&context.state.read(), author);
     context.desktop_seen(watch.scope());
     let mut applied = context.cluster.applied();
     let mut after = match begin(context, start).await {
@@ -219,11 +220,11 @@ async fn stream(
     loop {
         // Mark first, then read: nothing that is applied meanwhile is missed.
         applied.mark_unchanged();
-        if let Some(bearer) = context.bearer_of(author) {
-            watch.renew(bearer.scope);
-            mask = bearer.mask;
-        }
         let left = loop {
+            if let Some(bearer) = context.bearer_of(author) {
+                watch.renew(bearer.scope);
+                mask = bearer.mask;
+            }
             let Some(left) = context.valid_for(author) else {
                 return End::Close(CLOSE_REVOKED, "token expired or revoked");
             };
@@ -283,11 +284,17 @@ async fn is_unknown(context: &NodeContext, index: u64) -> bool {
     committed != 0 && committed < index
 }
 
-fn sees(context: &NodeContext, rows: &dyn RowsRead, watch: &mut Watch, event: &EventRow) -> bool {
+fn sees(
+    context: &NodeContext,
+    rows: &dyn RowsRead,
+    watch: &mut Watch,
+    key: &[u8],
+    event: &EventRow,
+) -> bool {
     let call = watch.call_of(event);
     match call.and_then(|call| cdr_search::of_call(rows, call)) {
         Some((_, record)) => watch.sees_by(&record, event),
-        None => watch.sees(&context.state.read(), event),
+        None => watch.sees(&context.state.read(), event_id(key), event),
     }
 }
 
@@ -319,7 +326,7 @@ async fn batch(
     for (key, value) in page {
         let event = decode_row::<EventRow>(&value);
         let event = event
-            .filter(|row| watch.is_everything() || sees(context, &*rows, watch, row))
+            .filter(|row| watch.is_everything() || sees(context, &*rows, watch, &key, row))
             .map(|row| match watch.scope().client() {
                 Some(_) => watch.without_foreign_author(&context.state.read(), row),
                 None => row,

@@ -93,7 +93,7 @@ pub async fn list(
         let is_in = state
             .as_deref()
             .is_none_or(|word| task.state.as_str() == word);
-        is_of && is_in && own.sees_campaign(&site, &task.campaign)
+        is_of && is_in && own.sees_task(&site, task)
     };
     let finding = reading(&context, move |rows| {
         part(rows, &tenant, (&list, after), limit, is_meant)
@@ -152,7 +152,7 @@ async fn found(context: &NodeContext, id: &str) -> Result<(TenantId, Task), Refu
     let (tenant, site) = desk(context)?;
     let (task, own) = (task_named(id)?, tenant.clone());
     let found = reading(context, move |rows| read_task(rows, &own, task)).await?;
-    let found = found.filter(|task| scope().sees_campaign(&site, &task.campaign));
+    let found = found.filter(|task| scope().sees_task(&site, task));
     let found = found.ok_or_else(|| Refused::not_found(format!("task {id}")))?;
     Ok((tenant, found))
 }
@@ -454,8 +454,8 @@ fn agreed(
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
     let at = moment(Some(at), &zone)?.unwrap_or_default();
     let agent = match Bearer::present()?.scope {
-        AccessScope::Agent(own) => Some(own),
-        AccessScope::Everything | AccessScope::Queues(_) | AccessScope::Client(_) => None,
+        AccessScope::Agent(own, _) => Some(own),
+        AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) => None,
     };
     Ok((at, agent.filter(|_| !anybody)))
 }

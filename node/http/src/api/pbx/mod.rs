@@ -7,6 +7,7 @@ pub mod forwarding;
 pub mod hours;
 pub mod phones;
 pub mod route_test;
+pub mod sip_password;
 pub mod sip_trace;
 
 routes! {
@@ -22,6 +23,7 @@ routes! {
     registration_list => extensions::registrations,
     extension_list => extensions::extensions,
     extension_show => extensions::extension,
+    extension_reset_password => sip_password::reset,
     extension_import => extension_import::import as unchecked,
     phone_list => phones::list,
     phone_show => phones::show,

@@ -24,7 +24,7 @@ use crate::limits;
 
 /// Resolves names and prefixes. Agents and clients filter literally, since they cannot list all they may name.
 fn resolve_filter(mut query: ReviewFilter, context: &NodeContext) -> Result<ReviewFilter, Refused> {
-    if matches!(scope(), AccessScope::Everything | AccessScope::Queues(_)) {
+    if matches!(scope(), AccessScope::Everything | AccessScope::Queues(..)) {
         query.agent = context.named(Of::Agent, query.agent.as_deref())?;
         query.queue = context.named(Of::Queue, query.queue.as_deref())?;
     }
@@ -99,7 +99,7 @@ pub async fn list_reviews(
         .limit
         .unwrap_or(limits::PAGE_DEFAULT)
         .min(limits::PAGE_MAX);
-    let agent = if let AccessScope::Agent(own) = &bearer.scope {
+    let agent = if let AccessScope::Agent(own, _) = &bearer.scope {
         Some(own.clone())
     } else {
         selection.agent.as_deref().map(AgentId::from)
@@ -167,11 +167,11 @@ pub async fn quality_context(State(context): Shared) -> Result<Json<api::Quality
         .iter()
         .filter(|(_, card)| match &bearer.scope {
             AccessScope::Everything => true,
-            AccessScope::Queues(queues) => queues
+            AccessScope::Queues(queues, _) => queues
                 .iter()
                 .any(|queue| card.serves(site.client_of_queue(queue))),
             AccessScope::Client(part) => card.serves(Some(&part.name)),
-            AccessScope::Agent(_) => false,
+            AccessScope::Agent(..) => false,
         });
     Ok(Json(api::QualityContext {
         name: bearer.name.clone(),

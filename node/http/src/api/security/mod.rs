@@ -23,6 +23,8 @@ routes! {
     user_reset => login::users::reset,
     user_pin => login::users::set_pin,
     user_logout => login::users::logout,
+    user_disable => login::users::disable,
+    user_enable => login::users::enable,
     user_remove => login::users::remove,
     session_show => login::account::show,
     session_token => login::account::token,

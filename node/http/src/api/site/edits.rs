@@ -11,13 +11,11 @@ use strowger_core::security::access::Role;
 use strowger_core::site::Site;
 use strowger_core::state::SiteRow;
 use strowger_platform::fault::{Fault, code};
-use strowger_platform::secrets::password;
 use strowger_service::NodeContext;
 use strowger_service::commit::defect;
 use strowger_service::error::{Body, Refused};
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::security::principal::Bearer;
-use strowger_site::SiteRead;
 use strowger_site::edit::policy::Editor;
 use strowger_site::edit::{Draft, Values};
 use strowger_site::warnings::warnings;
@@ -184,7 +182,7 @@ async fn attempt(
     .await?;
     let lacking = files::stand_in(context, &mut upload);
     let voice = site_voice(context);
-    let mut read = blocking(context, move || {
+    let read = blocking(context, move || {
         draft.files.extend(versions::attachments(&upload)?);
         let read =
             strowger_site::read_aloud(FILE, &upload.text, &draft.files, &draft.imported, &voice);
@@ -194,7 +192,6 @@ async fn attempt(
     .await?;
     // A race that is already lost stays out of the log.
     versions::check_base(Some(row.version), active(context)?.version)?;
-    let generated = fresh_passwords(&mut read, &row.site);
     let unskilled = unskilled(&row.site, &read.site);
     let submission = Submission {
         file: FILE.to_owned(),
@@ -204,34 +201,11 @@ async fn attempt(
         is_edit: true,
     };
     let Json(mut change) = versions::submit(context, read, submission).await?;
-    if !change.dry_run {
-        change.generated.extend(generated);
-    }
     let known = warnings(&row.site);
     change.warnings.retain(|warning| !known.contains(warning));
     let Json(mut change) = redact(change, &row.site)?;
     change.warnings.extend(unskilled);
     Ok(Json(change))
-}
-
-/// Generates the passwords of new extensions. Otherwise one that a rollback left behind would be reused, unseen.
-fn fresh_passwords(read: &mut SiteRead, old: &Site) -> Vec<api::GeneratedSecret> {
-    let mut secrets = Vec::new();
-    for extension in read
-        .generated
-        .iter()
-        .filter(|one| !old.extensions.contains_key(*one))
-    {
-        let password = password();
-        read.passwords.insert(extension.clone(), password.clone());
-        secrets.push(api::GeneratedSecret {
-            extension: extension.to_string(),
-            password,
-        });
-    }
-    read.generated
-        .retain(|one| old.extensions.contains_key(one));
-    secrets
 }
 
 /// Warnings about new queue members who will not be offered its calls.
@@ -303,9 +277,10 @@ pub(crate) fn redact(mut change: api::SiteChange, before: &Site) -> Answer<api::
                 .extensions
                 .contains_key(&secret.extension.as_str().into())
         });
-        change
-            .warnings
-            .retain(|warning| warning.starts_with(versions::VOICEMAIL_WARNING));
+        change.warnings.retain(|warning| {
+            warning.starts_with(versions::VOICEMAIL_WARNING)
+                || warning.starts_with(super::handovers::VOICEMAIL_WARNING)
+        });
     }
     Ok(Json(change))
 }
@@ -364,32 +339,18 @@ fn editor(context: &NodeContext) -> Result<Editor, Refused> {
     let is_client_admin = bearer.scope.is_client_admin();
     let (queues, client) = match bearer.scope {
         AccessScope::Everything => (None, None),
-        AccessScope::Queues(queues) => (Some(queues), None),
+        AccessScope::Queues(queues, _) => (Some(queues), None),
         AccessScope::Client(part) => (Some(part.queues), Some(part.name)),
-        AccessScope::Agent(_) => {
+        AccessScope::Agent(..) => {
             return Err(context.forbid(&bearer, "may not change the configuration"));
         }
     };
-    let registered = context
-        .state
-        .read()
-        .registrations
-        .keys()
-        .map(|key| key.1.clone())
-        .collect();
     Ok(Editor {
         is_admin: bearer.role == Role::Admin,
         queues,
         client,
         is_client_admin,
-        registered,
-        logins: context
-            .state
-            .read()
-            .users
-            .values()
-            .filter_map(|user| user.access.agent.clone())
-            .collect(),
+        ..Editor::in_state(&context.state.read())
     })
 }
 

@@ -3,6 +3,7 @@
 pub mod check;
 pub mod edits;
 pub mod files;
+mod handovers;
 pub mod secret_history;
 pub mod versions;
 

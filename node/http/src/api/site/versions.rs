@@ -130,7 +130,15 @@ pub(crate) async fn submit(
     plan.warnings.extend_from_slice(&read.ineffective);
     plan.name_phones(context, &read.site);
     plan.warn_of_voicemail(context, &read.site);
-    let (secrets, generated) = sealed(context, &read);
+    plan.warnings
+        .extend(super::handovers::check(context, &read.site, base, None).await?);
+    let fresh = if !is_edit && is_previous(context, &read, base) {
+        Vec::new()
+    } else {
+        fresh_passwords(context, &mut read)
+    };
+    let (secrets, mut generated) = sealed(context, &read);
+    generated.extend(fresh);
     plan.name_passwords(context, &read, &secrets);
     if dry_run || (secrets.is_empty() && is_in_force(context, &read)) {
         return Ok(Json(plan.change(plan.base, true, Vec::new())));
@@ -147,6 +155,37 @@ pub(crate) async fn submit(
         put.map_err(|error| Fault::new(code::DATA_FOLDER, error.to_string(), "free disk space"))?;
     }
     apply(context, plan, read.site, read.text, secrets, generated).await
+}
+
+/// True if the site file is that of the version before `base`, as when it is applied again after a rollback.
+fn is_previous(context: &NodeContext, read: &SiteRead, base: u64) -> bool {
+    let key = site_key(&read.site.tenant, base.saturating_sub(1));
+    let row = context.cluster.rows().get(Table::Site, &key);
+    row.and_then(|value| decode_row::<SiteRow>(&value))
+        .is_some_and(|row| row.text == read.text)
+}
+
+/// Generates the passwords of added extensions. Otherwise one that a rollback left behind would be reused, unseen.
+fn fresh_passwords(context: &NodeContext, read: &mut SiteRead) -> Vec<api::GeneratedSecret> {
+    let Some(active) = context.state.read().site(&read.site.tenant).cloned() else {
+        return Vec::new();
+    };
+    let mut secrets = Vec::new();
+    for extension in read
+        .generated
+        .iter()
+        .filter(|one| !active.extensions.contains_key(*one))
+    {
+        let password = password();
+        read.passwords.insert(extension.clone(), password.clone());
+        secrets.push(api::GeneratedSecret {
+            extension: extension.to_string(),
+            password,
+        });
+    }
+    read.generated
+        .retain(|one| active.extensions.contains_key(one));
+    secrets
 }
 
 /// Lets the passwords hold that were made for the site in force, whatever domain the new one has.
@@ -448,7 +487,7 @@ pub(crate) async fn apply(
     }
 }
 
-fn inactive_level(key: &str, level: u32) -> Fault {
+pub(crate) fn inactive_level(key: &str, level: u32) -> Fault {
     let what = format!("{key} requires feature level {level}, which is not active yet");
     Fault::new(code::REFUSED, what, "upgrade all nodes first")
 }
@@ -548,6 +587,11 @@ pub async fn rollback(
     };
     let mut plan = plan(&context, &read.site, base);
     plan.rollback = Some(version);
+    if context.state.read().has_level(3) {
+        plan.warn_of_voicemail(&context, &read.site);
+    }
+    plan.warnings
+        .extend(super::handovers::check(&context, &read.site, base, Some(version)).await?);
     plan.difference.lines.extend(returning.lines);
     let (mut secrets, generated) = sealed(&context, &read);
     secrets.extend(returning.secrets);

@@ -29,7 +29,7 @@ type List = Result<Json<Vec<api::Figures>>, Refused>;
 pub async fn figures(State(context): Shared, Query(live): Query<StatisticsQuery>) -> List {
     let (now, name) = (context.now(), context.named(live.of, live.name.as_deref())?);
     let (scope, state) = (scope(), context.state.read());
-    let mut list = strowger_statistics::live(&state, live.of, now);
+    let mut list = strowger_statistics::live_for(&state, live.of, now, &scope);
     list.retain(|one| scope.sees_figures(&state, live.of, &one.name));
     if let Some(name) = &name {
         if !list.iter().any(|one| one.name == *name) {
@@ -78,7 +78,7 @@ pub async fn intervals(State(context): Shared, Query(asked): Query<IntervalQuery
         let is_hidden = |name: &String| !scope.sees_figures(&state, of, name);
         let is_hidden = wanted.name.as_ref().is_some_and(is_hidden);
         (
-            strowger_statistics::sources(&state, &wanted, now),
+            strowger_statistics::sources(&state, &wanted, now, &scope),
             is_hidden,
         )
     };

@@ -73,8 +73,8 @@ pub async fn list(
     let to = moment(query.to.as_deref(), &zone)?;
     let from = moment(query.from.as_deref(), &zone)?
         .unwrap_or(to.unwrap_or(context.now()).before(DEFAULT_PERIOD_MS));
-    let is_wanted = move |one: &Training| {
-        scope.sees_training(one)
+    let is_wanted = move |call, one: &Training| {
+        scope.sees_training(call, one)
             && agent
                 .as_deref()
                 .is_none_or(|agent| one.agent.as_str() == agent)

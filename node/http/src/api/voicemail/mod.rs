@@ -45,7 +45,7 @@ fn may_hear(centre: &Centre, bearer: &Bearer, owner: &MailboxOwner) -> bool {
         _ if bearer.role == Role::Admin => true,
         MailboxOwner::Queue(queue) => bearer.scope.sees(centre, Thing::Queue(queue.as_str())),
         MailboxOwner::Extension(extension) => {
-            let is_agent = matches!(bearer.scope, AccessScope::Agent(_));
+            let is_agent = matches!(bearer.scope, AccessScope::Agent(..));
             is_agent
                 && bearer
                     .scope
@@ -186,7 +186,7 @@ pub async fn play(
     let row = find(&context, &id)?;
     let bearer = Bearer::present()?;
     // Agents ring their own phones only.
-    let is_agent = matches!(bearer.scope, AccessScope::Agent(_));
+    let is_agent = matches!(bearer.scope, AccessScope::Agent(..));
     let at = Thing::Extension(&wish.at);
     if is_agent && !bearer.scope.sees(&context.state.read(), at) {
         return Err(Refused::not_found(format!("extension {}", wish.at)));

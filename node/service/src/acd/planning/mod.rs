@@ -21,6 +21,7 @@ use strowger_core::time::TimeMs;
 use strowger_planning::local_time;
 use strowger_platform::fault::Fault;
 use strowger_statistics::period;
+use strowger_statistics::visibility::Visibility;
 
 use crate::NodeContext;
 use crate::error::Refused;
@@ -33,6 +34,7 @@ pub type Period = (TimeMs, TimeMs);
 
 /// The site as one reader sees it at one moment.
 pub struct Planner<'c> {
+    scope: AccessScope,
     context: &'c NodeContext,
     site: Arc<Site>,
     zone: TimeZone,
@@ -68,6 +70,7 @@ impl<'c> Planner<'c> {
         let zone = strowger_statistics::zone_of(&state, &site.tenant);
         Ok(Self {
             context,
+            scope: scope.clone(),
             site: Arc::clone(site),
             zone,
             now,
@@ -161,8 +164,9 @@ impl<'c> Planner<'c> {
         &self,
         subject: &Subject,
         period: Period,
-        visit: impl FnMut(TimeMs, Tally),
+        mut visit: impl FnMut(TimeMs, Tally),
     ) -> Result<(), Refused> {
+        let hidden = self.scope.hidden_statistics(subject).unwrap_or_default();
         let (rows, mut budget) = (
             self.context.cluster.rows(),
             strowger_statistics::limits::QUARTERS_READ_MAX,
@@ -172,7 +176,11 @@ impl<'c> Planner<'c> {
             (Table::Interval, &self.site.tenant, subject),
             period,
             &mut budget,
-            visit,
+            |quarter, tally| {
+                if !hidden.hides_quarter(quarter) {
+                    visit(quarter, tally);
+                }
+            },
         )
         .map_err(|why| Refused::bad_request(why.to_string(), "choose a shorter period"))
     }

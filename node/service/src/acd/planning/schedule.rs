@@ -8,6 +8,7 @@ use strowger_core::acd::shift::{ShiftEntry, ShiftRow};
 use strowger_core::ids::AgentId;
 use strowger_core::limits::DAY_MS;
 use strowger_core::ports::Table;
+use strowger_core::security::tenure::NameKind;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_planning::local_time::{self, days_between};
@@ -41,6 +42,12 @@ impl Planner<'_> {
             })
             .filter_map(|(_, value)| decode_row::<ShiftRow>(&value))
             .filter(|row| self.agents.contains(&row.agent))
+            .filter(|row| {
+                row.entries.last().is_none_or(|last| {
+                    self.scope
+                        .sees_name_on(NameKind::Agent, row.agent.as_str(), last.end)
+                })
+            })
             .collect()
     }
 

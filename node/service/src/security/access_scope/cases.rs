@@ -8,6 +8,7 @@ use strowger_core::crm::case::{CaseList, CaseOwner};
 use strowger_core::crm::{Case, CaseContent};
 use strowger_core::ids::{AgentId, ClientName, CustomerId, QueueName};
 use strowger_core::number::E164;
+use strowger_core::security::tenure::NameKind;
 use strowger_core::state::State;
 
 use super::{AccessScope, ClientPart, customers_in_inbox, task_call};
@@ -16,6 +17,8 @@ use crate::view::desktop::unknown_caller;
 /// The cases that are seen. It needs no state any more, so that rows can be read with it.
 #[derive(Clone, Debug, Default)]
 pub struct CaseSight {
+    /// Decides about the earlier holders of owners and queues.
+    scope: AccessScope,
     /// All of them.
     is_all: bool,
     /// Those for this client company.
@@ -87,18 +90,21 @@ impl AccessScope {
     /// The cases that are seen.
     pub fn of_cases(&self, state: &State) -> CaseSight {
         let site = state.sites.values().next().map(|row| &row.site);
-        let mut seen = CaseSight::default();
+        let mut seen = CaseSight {
+            scope: self.clone(),
+            ..CaseSight::default()
+        };
         match self {
             Self::Everything => seen.is_all = true,
             Self::Client(part) => seen.client = Some(part.clone()),
-            Self::Agent(own) => {
+            Self::Agent(own, _) => {
                 let owners = site.map(|site| site.owners_of(own)).unwrap_or_default();
                 seen.owners.extend(owners);
                 seen.customer = customer_at_hand(state, own);
                 seen.inbox = customers_in_inbox(state, own);
                 seen.number = number_at_hand(state, own);
             }
-            Self::Queues(queues) => {
+            Self::Queues(queues, _) => {
                 let agents = site.into_iter().flat_map(|site| &site.agents);
                 let staff = agents.filter(|(_, spec)| self.has_staff(spec));
                 let staff = staff.map(|(id, _)| CaseOwner::Agent(id.clone()));
@@ -131,7 +137,21 @@ impl CaseSight {
     pub fn sees(&self, case: &Case) -> bool {
         let content = &case.content;
         let parts = (content.client.as_ref(), case.queue.as_ref());
-        self.sees_parts(parts, content.owner.as_ref()) || self.is_at_hand(content)
+        let id = case.id.0;
+        let is_sponsors = |sponsor: &AccessScope| match sponsor {
+            AccessScope::Client(part) => part.had(id, parts.0, parts.1.into_iter()),
+            _ => parts.1.is_some_and(|queue| sponsor.had_queue(queue, id)),
+        };
+        // A case may be older than its owner, so its last change counts.
+        let owner = content.owner.as_ref().filter(|owner| {
+            let (kind, name) = name_of(owner);
+            let is_in_term = self.scope.sees_name_at(kind, name, id)
+                || self
+                    .scope
+                    .sees_name_on(kind, name, case.closed_at.unwrap_or(case.updated_at));
+            is_in_term && (case.closed_at.is_none() || self.scope.sponsors_see(id, is_sponsors))
+        });
+        self.sees_parts(id, parts, owner) || self.is_at_hand(content)
     }
 
     /// True for a case of the customer or number at hand. What one client company knows is not told to those who answer
@@ -152,22 +172,36 @@ impl CaseSight {
 
     fn sees_parts(
         &self,
+        id: u64,
         (client, queue): (Option<&ClientName>, Option<&QueueName>),
         owner: Option<&CaseOwner>,
     ) -> bool {
         let part = self.client.as_ref();
         self.is_all
-            || part.is_some_and(|part| part.has(client, queue.into_iter()))
-            || owner.is_some_and(|owner| self.owners.contains(owner))
-            || queue.is_some_and(|queue| self.queues.contains(queue))
+            || part.is_some_and(|part| part.had(id, client, queue.into_iter()))
+            || owner
+                .is_some_and(|owner| self.owners.contains(owner) && self.scope.may_work_for(client))
+            || queue
+                .is_some_and(|queue| self.queues.contains(queue) && self.scope.had_queue(queue, id))
     }
 
     /// True if an event about a case is not hidden, by the texts in it.
-    pub(super) fn sees_event<'t>(&self, text: impl Fn(&str) -> Option<&'t str>) -> bool {
-        let owner = text("owner").and_then(CaseOwner::read);
+    pub(super) fn sees_event<'t>(&self, id: u64, text: impl Fn(&str) -> Option<&'t str>) -> bool {
+        let owner = text("owner").and_then(CaseOwner::read).filter(|owner| {
+            let (kind, name) = name_of(owner);
+            self.scope.sees_name_at(kind, name, id)
+        });
         let client = text("client").map(ClientName::from);
         let queue = text("queue").map(QueueName::from);
-        self.sees_parts((client.as_ref(), queue.as_ref()), owner.as_ref())
+        self.sees_parts(id, (client.as_ref(), queue.as_ref()), owner.as_ref())
+    }
+}
+
+fn name_of(owner: &CaseOwner) -> (NameKind, &str) {
+    match owner {
+        CaseOwner::Agent(agent) => (NameKind::Agent, agent.as_str()),
+        CaseOwner::Team(team) => (NameKind::Team, team.as_str()),
+        CaseOwner::Queue(queue) => (NameKind::Queue, queue.as_str()),
     }
 }
 

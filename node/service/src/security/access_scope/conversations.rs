@@ -1,7 +1,8 @@
 //! Which conversations a token sees.
 
-use strowger_core::conversation::ConversationRow;
+use strowger_core::conversation::{ConversationRow, Phase};
 use strowger_core::ids::{AgentId, ClientName, CustomerId, InteractionId, QueueName};
+use strowger_core::security::tenure::NameKind;
 use strowger_core::state::State;
 
 use super::AccessScope;
@@ -9,8 +10,19 @@ use super::AccessScope;
 impl AccessScope {
     /// True if a conversation is not hidden. An agent sees those they are offered or have handled.
     pub fn sees_conversation(&self, row: &ConversationRow) -> bool {
-        self.sees_attributed(row.attribution())
-            || matches!(self, Self::Agent(own) if row.holder() == Some(own))
+        // An open conversation may be older than the queue or agent that has it now.
+        let is_current = match self {
+            Self::Agent(own, _) => {
+                row.holder() == Some(own)
+                    && (self.may_work_for(row.client.as_ref())
+                        || self.sees_name_at(NameKind::Agent, own.as_str(), row.id.0))
+            }
+            Self::Queues(queues, _) => {
+                !matches!(row.phase, Phase::Closed(..)) && queues.contains(&row.queue)
+            }
+            Self::Everything | Self::Client(_) => false,
+        };
+        is_current || self.sees_attributed(row.id.0, row.attribution())
     }
 
     pub(super) fn sees_conversation_event<'t>(
@@ -21,8 +33,8 @@ impl AccessScope {
     ) -> bool {
         let has_queue = |name: &str| self.has_queue(&QueueName::from(name));
         match self {
-            Self::Agent(own) => field("agent") == Some(own.as_str()),
-            Self::Everything | Self::Queues(_) => field("queue").is_some_and(has_queue),
+            Self::Agent(own, _) => field("agent") == Some(own.as_str()),
+            Self::Everything | Self::Queues(..) => field("queue").is_some_and(has_queue),
             Self::Client(part) => {
                 let open = entity
                     .parse()

@@ -7,6 +7,7 @@
 
 mod cases;
 mod conversations;
+mod history;
 mod reviews;
 mod withheld;
 
@@ -21,8 +22,10 @@ use strowger_core::call::cdr::CdrRow;
 use strowger_core::call::{CallRow, LegRole};
 use strowger_core::ids::{AgentId, CallId, CampaignName, ClientName, Extension, QueueName};
 use strowger_core::operations::event::{EventRow, Value};
+use strowger_core::outbound::task::Task;
 use strowger_core::recording::RecordingRow;
-use strowger_core::security::access::TokenSpec;
+use strowger_core::security::access::{Author, TokenRow};
+use strowger_core::security::tenure::NameKind;
 use strowger_core::site::{AgentSpec, Listening, Site};
 use strowger_core::state::{SiteRow, State};
 use strowger_core::statistics::tally::Subject;
@@ -34,6 +37,7 @@ use crate::view::operations::alarms::Finding;
 
 pub use self::cases::{CaseSight, customer_at_hand};
 pub use self::conversations::customers_in_inbox;
+pub use self::history::{HistoryAccess, event_id};
 pub use self::withheld::{ANONYMOUS, Withheld};
 
 /// The things that a token sees.
@@ -43,12 +47,12 @@ pub enum AccessScope {
     #[default]
     Everything,
     /// These queues, with their agents, calls, records and figures.
-    Queues(BTreeSet<QueueName>),
+    Queues(BTreeSet<QueueName>, Arc<HistoryAccess>),
     /// This client company: its queues, calls, records, recordings and figures. Whatever belongs to
     /// another one in part is hidden: a call that was passed on there, and agents who serve both.
     Client(ClientPart),
     /// This agent: state, calls and records, and the customer of the present talk.
-    Agent(AgentId),
+    Agent(AgentId, Arc<HistoryAccess>),
 }
 
 /// The part of an exchange that belongs to a client company.
@@ -60,6 +64,8 @@ pub struct ClientPart {
     pub queues: BTreeSet<QueueName>,
     /// True for the client's administrator.
     pub is_admin: bool,
+    /// What it held in the past.
+    pub history: Arc<HistoryAccess>,
 }
 
 impl ClientPart {
@@ -107,13 +113,26 @@ impl<'a> Thing<'a> {
 }
 
 impl AccessScope {
-    /// The things that a token with these properties sees.
-    pub fn of(state: &State, spec: &TokenSpec) -> Self {
+    /// The things that a token sees.
+    pub fn of(state: &State, token: &TokenRow) -> Self {
+        let spec = &token.spec;
         match (&spec.agent, &spec.client) {
-            (Some(agent), _) => Self::Agent(agent.clone()),
+            (Some(agent), _) => Self::agent_scope(state, agent, token),
             (None, Some(client)) => Self::client_scope(state, client, spec.is_client_admin),
             (None, None) if spec.queues.is_empty() => Self::Everything,
-            (None, None) => Self::Queues(spec.queues.clone()),
+            (None, None) => Self::queue_scope(state, &spec.queues, history::issue_id(state, token)),
+        }
+    }
+
+    /// Follows a site change, for a long-lived reader without its token at hand.
+    pub fn refresh(&mut self, state: &State) {
+        match self {
+            Self::Client(part) => *self = Self::client_scope(state, &part.name, part.is_admin),
+            Self::Queues(queues, history) => {
+                *self = Self::queue_scope(state, queues, history.issued)
+            }
+            // The token of a replaced agent is revoked.
+            Self::Everything | Self::Agent(..) => {}
         }
     }
 
@@ -129,6 +148,7 @@ impl AccessScope {
             name: name.clone(),
             queues: spec.map(|spec| spec.queues.clone()).unwrap_or_default(),
             is_admin,
+            history: Arc::new(HistoryAccess::new(state)),
         })
     }
 
@@ -141,7 +161,7 @@ impl AccessScope {
     pub fn client(&self) -> Option<&ClientName> {
         match self {
             Self::Client(part) => Some(&part.name),
-            Self::Everything | Self::Queues(_) | Self::Agent(_) => None,
+            Self::Everything | Self::Queues(..) | Self::Agent(..) => None,
         }
     }
 
@@ -163,8 +183,8 @@ impl AccessScope {
         }
         match thing {
             Thing::Agent(name) => match self {
-                Self::Agent(own) => own.as_str() == name,
-                Self::Everything | Self::Queues(_) | Self::Client(_) => {
+                Self::Agent(own, _) => own.as_str() == name,
+                Self::Everything | Self::Queues(..) | Self::Client(_) => {
                     let is_staff = spec_of(state, name).is_some_and(|spec| self.has_staff(spec));
                     let rows = state
                         .sites
@@ -186,7 +206,7 @@ impl AccessScope {
             Thing::Callback(id) => {
                 let id = id.parse().ok();
                 let row = id.and_then(|id: CallId| state.callbacks.get(&id));
-                row.is_none_or(|row| self.has_queue(&row.queue))
+                row.is_none_or(|row| self.had_queue(&row.queue, row.id.0))
             }
             Thing::Customer(id) => self.has_customer(state, id),
             Thing::Extension(number) => self.has_extension(state, number),
@@ -206,8 +226,8 @@ impl AccessScope {
             works_there
                 && match self {
                     Self::Everything => true,
-                    Self::Queues(_) | Self::Client(_) => self.has_staff(spec),
-                    Self::Agent(own) => own == id,
+                    Self::Queues(..) | Self::Client(_) => self.has_staff(spec),
+                    Self::Agent(own, _) => own == id,
                 }
         })
     }
@@ -293,20 +313,25 @@ impl AccessScope {
     /// True if an outage is not hidden. Supervisors also see a wider one that affects their queues; clients do not.
     pub fn sees_outage(&self, row: &OutageRow) -> bool {
         self.owns_outage(row)
-            || matches!(self, Self::Queues(own) if row.queues.is_empty() || !own.is_disjoint(&row.queues))
+            || matches!(self, Self::Queues(own, _) if row.queues.is_empty() || !own.is_disjoint(&row.queues))
     }
 
     /// True if the record of a call is not hidden.
     pub fn sees_record(&self, row: &CdrRow) -> bool {
-        self.sees_attributed(row.attribution())
+        self.sees_attributed(row.call.0, row.attribution())
     }
 
-    fn sees_attributed(&self, attribution: Attribution<'_>) -> bool {
+    fn sees_attributed(&self, id: u64, attribution: Attribution<'_>) -> bool {
         match self {
             Self::Everything => true,
-            Self::Queues(queues) => attribution.queues().any(|queue| queues.contains(queue)),
-            Self::Client(part) => part.has(attribution.client, attribution.routed_queues()),
-            Self::Agent(own) => attribution.has_agent(own.as_str()),
+            Self::Queues(..) => attribution.queues().any(|queue| self.had_queue(queue, id)),
+            Self::Client(part) => part.had(id, attribution.client, attribution.routed_queues()),
+            Self::Agent(own, _) => {
+                attribution.has_agent(own.as_str())
+                    && self.sees_own_row(id, attribution.client, |scope| {
+                        scope.sees_attributed(id, attribution)
+                    })
+            }
         }
     }
 
@@ -314,30 +339,47 @@ impl AccessScope {
     /// another queue in it. Messages are not seen here, but in their mailboxes.
     pub fn sees_recording(&self, row: &RecordingRow) -> bool {
         if let Some(training) = &row.training {
-            return self.sees_training(training);
+            return self.sees_training(row.call, training);
         }
         let attribution = row.attribution();
         match self {
             _ if row.is_message => false,
             Self::Everything => true,
-            Self::Queues(queues) => {
+            Self::Queues(..) => {
                 attribution.queue().is_some()
                     && attribution
                         .handling_queues()
-                        .all(|queue| queues.contains(queue))
+                        .all(|queue| self.had_queue(queue, row.call.0))
             }
-            Self::Client(part) => part.has(attribution.client, attribution.inbound_queues()),
-            Self::Agent(own) => attribution.has_agent(own.as_str()),
+            Self::Client(part) => {
+                part.had(row.call.0, attribution.client, attribution.inbound_queues())
+            }
+            Self::Agent(own, _) => {
+                attribution.has_agent(own.as_str())
+                    && self.sees_own_row(row.call.0, attribution.client, |scope| {
+                        scope.sees_recording(row)
+                    })
+            }
         }
     }
 
     /// Training is visible to the trainee and the trainee's supervisors, never to a client.
-    pub fn sees_training(&self, training: &strowger_core::training::Training) -> bool {
+    pub fn sees_training(
+        &self,
+        call: CallId,
+        training: &strowger_core::training::Training,
+    ) -> bool {
         match self {
             Self::Everything => true,
-            Self::Queues(queues) => !training.queues.is_disjoint(queues),
+            Self::Queues(..) => training
+                .queues
+                .iter()
+                .any(|queue| self.had_queue(queue, call.0)),
             Self::Client(_) => false,
-            Self::Agent(own) => training.agent == *own,
+            Self::Agent(own, _) => {
+                training.agent == *own
+                    && self.sees_own_row(call.0, None, |scope| scope.sees_training(call, training))
+            }
         }
     }
 
@@ -348,23 +390,29 @@ impl AccessScope {
         };
         match self {
             Self::Everything => true,
-            Self::Queues(_) => {
+            Self::Queues(..) => {
                 let queue = spec.queue.as_ref();
                 queue.is_some_and(|queue| self.has_queue(queue))
             }
             Self::Client(part) => site.client_of_campaign(spec) == Some(&part.name),
-            Self::Agent(own) => {
+            Self::Agent(own, _) => {
                 let agent = site.agents.get(own);
                 agent.is_some_and(|agent| spec.invites(own, agent))
             }
         }
     }
 
+    /// True if a task of a campaign is not hidden.
+    pub fn sees_task(&self, site: &Site, task: &Task) -> bool {
+        self.sees_campaign(site, &task.campaign)
+            && self.sees_name_at(NameKind::Campaign, task.campaign.as_str(), task.id.0)
+    }
+
     /// True if a caller who gave up is not hidden.
     pub fn sees_unreached(&self, row: &UnreachedRow) -> bool {
         match self {
             Self::Client(part) => part.has(row.client.as_ref(), std::iter::once(&row.queue)),
-            _ => self.has_queue(&row.queue),
+            _ => self.had_queue(&row.queue, row.id.0),
         }
     }
 
@@ -372,9 +420,9 @@ impl AccessScope {
     pub fn has_queue(&self, queue: &QueueName) -> bool {
         match self {
             Self::Everything => true,
-            Self::Queues(queues) => queues.contains(queue),
+            Self::Queues(queues, _) => queues.contains(queue),
             Self::Client(part) => part.queues.contains(queue),
-            Self::Agent(_) => false,
+            Self::Agent(..) => false,
         }
     }
 
@@ -391,9 +439,9 @@ impl AccessScope {
     /// True if a call is in scope. Its row need not be in the state any more.
     pub fn has_call(&self, state: &State, call: &CallRow) -> bool {
         if let Some(training) = &call.training {
-            return self.sees_training(training);
+            return self.sees_training(call.id, training);
         }
-        let Self::Agent(own) = self else {
+        let Self::Agent(own, _) = self else {
             let attribution = state.live_attribution(call);
             if let Self::Client(part) = self {
                 return part.has(attribution.client, attribution.routed_queues());
@@ -429,7 +477,7 @@ impl AccessScope {
     /// whom the agent has put on hold.
     pub fn asks_in(&self, state: &State, call: &CallRow) -> bool {
         let asks = call.asking().and_then(|leg| call.leg(leg));
-        let (Self::Agent(own), Some(asks)) = (self, asks) else {
+        let (Self::Agent(own, _), Some(asks)) = (self, asks) else {
             return true;
         };
         let mut agents = state.agents.values().filter(|row| row.id == *own);
@@ -443,18 +491,18 @@ impl AccessScope {
         let is_with = |call: &CallRow| call.customer.as_ref().is_some_and(|own| own.as_str() == id);
         match self {
             Self::Everything => true,
-            Self::Queues(_) | Self::Client(_) => {
+            Self::Queues(..) | Self::Client(_) => {
                 let mut calls = state.calls.values().filter(|call| is_with(call));
                 calls.any(|call| self.has_call(state, call))
             }
-            Self::Agent(own)
+            Self::Agent(own, _)
                 if customers_in_inbox(state, own)
                     .iter()
                     .any(|(own, _)| own.as_str() == id) =>
             {
                 true
             }
-            Self::Agent(own) => {
+            Self::Agent(own, _) => {
                 let mut agents = state.agents.values().filter(|row| row.id == *own);
                 agents.any(|row| match &row.activity {
                     Activity::Talking(call) => state.calls.get(call).is_some_and(is_with),
@@ -482,6 +530,13 @@ fn spec_of<'s>(state: &'s State, name: &str) -> Option<&'s AgentSpec> {
     sites.find_map(|row| row.site.agents.get(&id))
 }
 
+fn text_field<'e>(event: &'e EventRow, wanted: &str) -> Option<&'e str> {
+    event.fields.iter().find_map(|(name, value)| match value {
+        Value::Text(text) if name == wanted => Some(text.as_str()),
+        _ => None,
+    })
+}
+
 /// The last events of calls and callbacks.
 const LAST_EVENTS: [&str; 4] = [
     "call.ended",
@@ -496,6 +551,8 @@ pub struct Watch {
     scope: AccessScope,
     /// The name of the reader's token: the outcomes of its own commands are seen.
     author: String,
+    /// The id from which that name has been the reader's.
+    author_since: u64,
     /// True if events about customers are hidden.
     no_customers: bool,
     /// Calls and callbacks of which an event was seen, so that their ends are seen too.
@@ -508,8 +565,18 @@ impl Watch {
         Self {
             scope,
             author,
+            author_since: 0,
             no_customers,
             calls: BTreeSet::new(),
+        }
+    }
+
+    /// Hides the commands of earlier users and tokens with the reader's name.
+    pub fn exclude_namesakes(&mut self, state: &State, author: Author) {
+        if let Author::Token(id) = author
+            && let Some(token) = state.tokens.get(&id)
+        {
+            self.author_since = history::issue_id(state, token);
         }
     }
 
@@ -560,7 +627,7 @@ impl Watch {
 
     /// An event as its reader is told it: messages between agents and supervisors may name customers.
     pub fn told(&self, mut event: EventRow) -> EventRow {
-        let is_hidden = self.no_customers && !matches!(self.scope, AccessScope::Agent(_));
+        let is_hidden = self.no_customers && !matches!(self.scope, AccessScope::Agent(..));
         if is_hidden && event.kind.starts_with("agent.") {
             event.fields.retain(|(name, _)| name != "text");
         }
@@ -578,8 +645,30 @@ impl Watch {
         self.no_customers && is_theirs
     }
 
-    /// True if the event is not hidden.
-    pub fn sees(&mut self, state: &State, event: &EventRow) -> bool {
+    /// True unless the event with this id concerns another holder of a name.
+    fn is_in_tenure(&self, id: u64, event: &EventRow) -> bool {
+        let scope = &self.scope;
+        let text = |name: &str| text_field(event, name);
+        let sees =
+            |kind, name: Option<&str>| name.is_none_or(|name| scope.sees_name_at(kind, name, id));
+        let is_of_agent = event.kind.starts_with("agent.");
+        let agent = match scope {
+            _ if event.kind.starts_with("command.") => return id >= self.author_since,
+            AccessScope::Agent(own, _) => Some(own.as_str()),
+            _ if event.kind.starts_with("training.") => text("agent"),
+            _ => is_of_agent.then_some(event.entity.as_str()),
+        };
+        let is_sponsors = |sponsor: &AccessScope| {
+            text("queue").map_or(is_of_agent, |queue| sponsor.had_queue(&queue.into(), id))
+        };
+        sees(NameKind::Agent, agent)
+            && sees(NameKind::Queue, text("queue"))
+            && sees(NameKind::Client, text("client"))
+            && scope.sponsors_see(id, is_sponsors)
+    }
+
+    /// True if the event is not hidden. `id` is its [`event_id`].
+    pub fn sees(&mut self, state: &State, id: u64, event: &EventRow) -> bool {
         let family = event.kind.split('.').next().unwrap_or_default();
         if self.is_of_customers(event) {
             return false;
@@ -587,19 +676,17 @@ impl Watch {
         if self.scope.is_everything() {
             return true;
         }
+        if !self.is_in_tenure(id, event) {
+            return false;
+        }
         let is_hidden = |row: &Arc<SiteRow>| row.site.listening == Listening::Hidden;
         if event.kind.starts_with("call.listen")
-            && matches!(self.scope, AccessScope::Agent(_))
+            && matches!(self.scope, AccessScope::Agent(..))
             && state.sites.values().any(is_hidden)
         {
             return false;
         }
-        let field = |wanted: &str| {
-            event.fields.iter().find_map(|(name, value)| match value {
-                Value::Text(text) if name == wanted => Some(text.as_str()),
-                _ => None,
-            })
-        };
+        let field = |name: &str| text_field(event, name);
         match family {
             "agent"
                 if self.scope.is_clients()
@@ -620,19 +707,19 @@ impl Watch {
                 .is_some_and(|client| field("client") == Some(client.as_str())),
             "command" => field("author") == Some(self.author.as_str()),
             "task" | "campaign" => match &self.scope {
-                AccessScope::Agent(_) => {
+                AccessScope::Agent(..) => {
                     let agent = field("agent").map(Thing::Agent);
                     agent.is_some_and(|agent| self.scope.sees(state, agent))
                 }
                 AccessScope::Client(part) => field("client") == Some(part.name.as_str()),
-                AccessScope::Everything | AccessScope::Queues(_) => {
+                AccessScope::Everything | AccessScope::Queues(..) => {
                     let queue = field("queue").map(Thing::Queue);
                     queue.is_some_and(|queue| self.scope.sees(state, queue))
                 }
             },
             "call" | "callback" => {
                 let named = match self.scope {
-                    AccessScope::Agent(_) => field("agent").map(Thing::Agent),
+                    AccessScope::Agent(..) => field("agent").map(Thing::Agent),
                     _ => field("queue").map(Thing::Queue),
                 };
                 let named = named.map(|thing| self.scope.sees(state, thing));
@@ -642,7 +729,7 @@ impl Watch {
                 .scope
                 .sees_conversation_event(state, &event.entity, field),
             "review" => self.scope.sees_review_event(field),
-            "case" => self.scope.of_cases(state).sees_event(field),
+            "case" => self.scope.of_cases(state).sees_event(id, field),
             _ => false,
         }
     }
@@ -690,7 +777,7 @@ mod tests {
 
     #[test]
     fn a_recording_is_seen_with_all_its_queues_or_not_at_all() {
-        let scope = AccessScope::Queues(queues(&["main", "sales"]));
+        let scope = AccessScope::Queues(queues(&["main", "sales"]), Arc::default());
         for (heard, is_seen) in [
             (&["main"][..], true),
             (&["main", "sales"], true),
@@ -728,6 +815,7 @@ mod tests {
     fn a_call_of_two_clients_is_seen_by_neither() {
         let part = ClientPart {
             is_admin: false,
+            history: Arc::default(),
             name: ClientName::from("acme"),
             queues: queues(&["main", "sales"]),
         };
@@ -763,6 +851,7 @@ mod tests {
     fn events_of_a_call_that_is_over_are_seen_by_its_record() {
         let part = ClientPart {
             is_admin: false,
+            history: Arc::default(),
             name: ClientName::from("acme"),
             queues: queues(&["main"]),
         };

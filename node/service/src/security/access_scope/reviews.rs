@@ -1,6 +1,6 @@
 //! Which quality reviews and scores a token sees.
 
-use strowger_core::ids::QueueName;
+use strowger_core::ids::{ClientName, QueueName};
 use strowger_core::quality::review::Work;
 use strowger_core::quality::score::ScoreRow;
 use strowger_core::quality::{ReviewRow, ReviewState};
@@ -24,40 +24,45 @@ impl Bearer {
 impl AccessScope {
     /// True if an agent's part of a contact is in scope.
     pub fn sees_work(&self, work: &Work) -> bool {
+        let (id, client) = (work.contact.number(), work.client.as_ref());
         match self {
             Self::Everything => true,
-            Self::Queues(queues) => work
+            Self::Queues(..) => work
                 .queue
                 .iter()
                 .chain(&work.trainee_queues)
-                .any(|queue| queues.contains(queue)),
-            Self::Client(part) => !work.is_shared && work.client.as_ref() == Some(&part.name),
-            Self::Agent(own) => work.agent == *own,
+                .any(|queue| self.had_queue(queue, id)),
+            Self::Client(part) => !work.is_shared && part.had(id, client, std::iter::empty()),
+            Self::Agent(own, _) => {
+                work.agent == *own && self.sees_own_row(id, client, |scope| scope.sees_work(work))
+            }
         }
     }
 
     /// True if a score counts in this scope's statistics.
     pub fn sees_score(&self, score: &ScoreRow) -> bool {
+        let (id, client) = (score.review.0, score.client.as_ref());
         match self {
             Self::Everything => true,
-            Self::Queues(queues) => score
-                .queue
-                .as_ref()
-                .is_some_and(|queue| queues.contains(queue)),
-            Self::Client(part) => score.client.as_ref() == Some(&part.name),
-            Self::Agent(own) => score.agent == *own,
+            Self::Queues(..) => score.queue.iter().any(|queue| self.had_queue(queue, id)),
+            Self::Client(part) => part.had(id, client, std::iter::empty()),
+            Self::Agent(own, _) => {
+                score.agent == *own
+                    && self.sees_own_row(id, client, |scope| scope.sees_score(score))
+            }
         }
     }
 
     pub(super) fn sees_review_event<'t>(&self, field: impl Fn(&str) -> Option<&'t str>) -> bool {
         match self {
             Self::Everything => true,
-            Self::Queues(queues) => {
+            Self::Queues(queues, _) => {
                 field("queue").is_some_and(|queue| queues.contains(&QueueName::from(queue)))
             }
             Self::Client(part) => field("client") == Some(part.name.as_str()),
-            Self::Agent(own) => {
+            Self::Agent(own, _) => {
                 field("agent") == Some(own.as_str())
+                    && self.may_work_for(field("client").map(ClientName::from).as_ref())
                     && field("state")
                         .and_then(ReviewState::named)
                         .is_some_and(ReviewState::is_published)

@@ -21,7 +21,7 @@ pub struct Withheld(Vec<String>);
 impl AccessScope {
     /// True if withheld caller IDs are hidden.
     pub fn hides_withheld(&self) -> bool {
-        matches!(self, Self::Agent(_))
+        matches!(self, Self::Agent(..))
     }
 
     /// The hidden numbers of a live call.

@@ -201,6 +201,15 @@ pub async fn start_session(
     totp_step: Option<u64>,
     enrol: Option<Credential>,
 ) -> Result<String, Refused> {
+    if user.is_disabled {
+        let what = format!("user {} is disabled", user.name());
+        return Err(Fault::new(
+            code::USER_DISABLED,
+            what,
+            "ask a supervisor or administrator (`strowger user enable`)",
+        )
+        .into());
+    }
     let secret = token_secret();
     let login = UserChange::Login {
         hash: secret_hash(&secret),

@@ -118,7 +118,9 @@ pub fn show_queue(state: &State, by: &Watching<'_>, board: &mut api::Board, want
         .map_or_else(Vec::new, |key| state.next_served(key));
     let callers = next.into_iter().take(limits::BOARD_ROWS);
     board.callers = callers.filter_map(|call| caller(state, by, call)).collect();
-    board.trend = key.map(|key| by.recent.trend(&key)).unwrap_or_default();
+    board.trend = key
+        .map(|key| by.recent.trend(&key, by.now, by.scope))
+        .unwrap_or_default();
     board.queue = shown;
     // Ages on the screen count from there.
     board.at = by.now.rfc3339();
@@ -261,7 +263,10 @@ fn usual_talk_ms(state: &State, agent: &AgentRow) -> Option<u64> {
 
 fn queue(state: &State, by: &Watching<'_>, key: &Queue, agents: &Agents) -> api::BoardQueue {
     let own = std::slice::from_ref(key);
-    let service = |span| by.recent.service(state, own, span, by.now, &agents.talks);
+    let service = |span| {
+        by.recent
+            .service(state, own, span, by.now, &agents.talks, by.scope)
+    };
     let staff = agents.staff.get(key).copied().unwrap_or_default();
     let spec = state.site(&key.0).and_then(|site| site.queues.get(&key.1));
     let percent = spec.and_then(|spec| spec.sl_percent);
@@ -359,7 +364,10 @@ fn total(
     queues: &[api::BoardQueue],
     agents: &Agents,
 ) -> api::BoardQueue {
-    let service = |span| by.recent.service(state, seen, span, by.now, &agents.talks);
+    let service = |span| {
+        by.recent
+            .service(state, seen, span, by.now, &agents.talks, by.scope)
+    };
     let shared = |of: fn(&api::BoardQueue) -> Option<u64>| {
         let first = of(queues.first()?)?;
         let is_shared = queues.iter().all(|one| of(one) == Some(first));

@@ -34,7 +34,7 @@ pub fn overview(
 ) -> api::Overview {
     let mut queues = queues(state, now);
     queues.retain(|queue| scope.sees(state, Thing::Queue(&queue.name)));
-    let mut figures = strowger_statistics::live(state, Of::Queue, now);
+    let mut figures = strowger_statistics::live_for(state, Of::Queue, now, scope);
     figures.retain(|one| scope.sees_figures(state, Of::Queue, &one.name));
     let calls = state.calls.keys();
     let calls =
@@ -65,7 +65,7 @@ pub fn overview(
             .unwrap_or(0),
         agents,
         figures,
-        total: Box::new(strowger_statistics::total(state, now, |one| {
+        total: Box::new(strowger_statistics::total(state, now, scope, |one| {
             scope.sees_subject(state, one)
         })),
         alarms,

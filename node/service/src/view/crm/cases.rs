@@ -18,6 +18,7 @@ use strowger_platform::fault::code;
 use strowger_site::record_kind::kind;
 
 use crate::limits;
+use crate::security::access_scope::CaseSight;
 use crate::view::operations::alarms::Finding;
 
 /// Kind of the products that cases name.
@@ -213,6 +214,7 @@ pub fn open_cases(
 pub fn cases_of_agent(
     rows: &dyn RowsRead,
     site: &Site,
+    visible: &CaseSight,
     agent: &AgentId,
     now: TimeMs,
 ) -> Vec<api::Case> {
@@ -226,7 +228,7 @@ pub fn cases_of_agent(
     };
     let is_soon = |case: &Case| {
         let soon = now.plus(DAY_MS);
-        case.first_date().is_some_and(|date| date <= soon)
+        case.first_date().is_some_and(|date| date <= soon) && visible.sees(case)
     };
     let found = find_cases(rows, &site.tenant, &search, is_soon);
     let cases = found.cases.iter();

@@ -2,7 +2,7 @@
 //! products to choose for one.
 
 use strowger_api as api;
-use strowger_core::crm::lead::{self, lead_in, leads_due};
+use strowger_core::crm::lead::{self, lead_in};
 use strowger_core::crm::record::{read_record, records_of_kind};
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{FieldForm, Record};
@@ -13,6 +13,7 @@ use strowger_core::time::TimeMs;
 use strowger_platform::masking::HIDDEN;
 
 use crate::limits;
+use crate::security::access_scope::AccessScope;
 use crate::view::desktop::current_customer::is_known;
 
 /// The form that a field of leads has in the site.
@@ -76,9 +77,10 @@ pub(crate) fn put_due(
     rows: &dyn RowsRead,
     desk: &mut api::Desk,
     site: &Site,
+    scope: &AccessScope,
     (agent, now): (&AgentId, TimeMs),
 ) {
-    let due = leads_due(rows, site, agent, (now, limits::DESK_LEADS));
+    let due = scope.due_leads(rows, site, agent, now);
     let shown = due.into_iter().map(|lead| {
         let content = lead.content;
         let (mut texts, customer) = (content.fields, content.customer.as_ref());

@@ -26,6 +26,7 @@ use strowger_core::ids::{
 };
 use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
+use strowger_core::security::tenure::NameKind;
 use strowger_core::site::{OutcomeRule, QueueSpec, Site};
 use strowger_core::state::State;
 use strowger_core::time::TimeMs;
@@ -47,12 +48,15 @@ use super::recording::reviewed;
 use crate::clients::current_client;
 use crate::desktop::cities::city_of;
 use crate::desktop::colleagues;
+use crate::security::access_scope::{AccessScope, CaseSight};
 
 /// Commands that call somebody from the phone of the agent.
 const CALLS_OUT: [&str; 2] = ["call_dial", "case_call"];
 
 /// The things that stored rows have to add to a desk.
 pub struct Rest {
+    scope: AccessScope,
+    cases: CaseSight,
     site: Arc<Site>,
     /// The call on the desk, if it is over: its record says more.
     ended: Option<CallId>,
@@ -90,7 +94,12 @@ impl Rest {
 }
 
 /// The desk of an agent as the state has it; `None` if there is no such agent.
-pub fn desk(state: &State, now: TimeMs, name: &str) -> Option<(api::Desk, Rest)> {
+pub fn desk(
+    state: &State,
+    scope: &AccessScope,
+    now: TimeMs,
+    name: &str,
+) -> Option<(api::Desk, Rest)> {
     let id = AgentId::from(name);
     let agent = state.agents.values().find(|agent| agent.id == id)?;
     let site = state.site(&agent.tenant)?;
@@ -100,6 +109,8 @@ pub fn desk(state: &State, now: TimeMs, name: &str) -> Option<(api::Desk, Rest)>
     let live = state.call_at(agent);
     let own = live.and_then(|call| Some((call, state.own_leg(call, agent)?)));
     let mut rest = Rest {
+        scope: scope.clone(),
+        cases: scope.of_cases(state),
         site: Arc::clone(site),
         ended: None,
         customer: None,
@@ -116,6 +127,7 @@ pub fn desk(state: &State, now: TimeMs, name: &str) -> Option<(api::Desk, Rest)>
         reviewed: agent.workplace.reviewed.clone(),
         talks: agent_activity::talks(state, agent),
     };
+    hide_earlier_terms(state, agent, &mut desk, &mut rest);
     let queue = if let Some((call, leg)) = own {
         rest.customer.clone_from(&call.customer);
         rest.number = known_number(site, call);
@@ -173,6 +185,25 @@ pub fn desk(state: &State, now: TimeMs, name: &str) -> Option<(api::Desk, Rest)>
         desk.can.retain(|word| !CALLS_OUT.contains(&word.as_str()));
     }
     Some((desk, rest))
+}
+
+/// Removes what the agent did for a previous client, or a predecessor under the same ID.
+fn hide_earlier_terms(state: &State, agent: &AgentRow, desk: &mut api::Desk, rest: &mut Rest) {
+    let (scope, name) = (&rest.scope, agent.id.as_str());
+    rest.today.1.restrict(scope);
+    if !scope.sees_last_call(state, agent) {
+        desk.last_caller = None;
+    }
+    let unanswered = agent.workplace.unanswered.as_ref();
+    if unanswered.is_some_and(|one| !scope.sees_name_at(NameKind::Agent, name, one.call.0)) {
+        desk.unanswered = None;
+    }
+    let mut memos = agent.workplace.messages.iter();
+    desk.messages.retain(|_| {
+        memos
+            .next()
+            .is_some_and(|memo| scope.sees_name_on(NameKind::Agent, name, memo.at))
+    });
 }
 
 /// The desk as it is without a call.
@@ -816,12 +847,12 @@ pub fn complete(rows: &dyn RowsRead, desk: &mut api::Desk, rest: Rest, mask: &Ma
     }
     let agent = AgentId::from(desk.agent.as_str());
     if rest.has_cases {
-        desk.cases = cases_of_agent(rows, &rest.site, &agent, now);
-        leads::put_due(rows, desk, &rest.site, (&agent, now));
+        desk.cases = cases_of_agent(rows, &rest.site, &rest.cases, &agent, now);
+        leads::put_due(rows, desk, &rest.site, &rest.scope, (&agent, now));
     }
     desk.agent_names = colleagues::names(&rest.site, desk);
-    desk.reviews = reviewed(rows, &agent, &rest.reviewed, now);
-    desk.unread_reviews = super::quality::unread(rows, &rest.site, &agent);
+    desk.reviews = reviewed(rows, &rest.scope, &agent, &rest.reviewed, now);
+    desk.unread_reviews = super::quality::unread(rows, &rest.site, &rest.scope, &agent);
     let own = customer.as_ref();
     let own = own.and_then(|id| rest.site.id_there(own_crm(desk, &rest.site), id));
     fill_page(desk, own, &rest.other, mask);

@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 
 use strowger_api as api;
 use strowger_core::ids::AgentId;
-use strowger_core::ports::{RowsRead, Table};
+use strowger_core::ports::RowsRead;
 use strowger_core::quality::review::{Evaluation, VOICE};
 use strowger_core::quality::scorecard::Scorecard;
-use strowger_core::quality::store::Index;
+use strowger_core::quality::store::{Index, indexed};
 use strowger_core::quality::{ReviewRow, ReviewState};
 use strowger_core::site::Site;
 use strowger_core::time::TimeMs;
 
 use super::acd::agent_name;
+use crate::security::access_scope::AccessScope;
 
 /// The highest count of unread reviews on the desktop, which is read after every event.
 const UNREAD_MAX: usize = 99;
@@ -146,10 +147,15 @@ fn calibration(row: &ReviewRow) -> Option<api::CalibrationResult> {
 }
 
 /// The number of reviews that await an agent's reply; `None` without scorecards.
-pub(super) fn unread(rows: &dyn RowsRead, site: &Site, agent: &AgentId) -> Option<u64> {
+pub(super) fn unread(
+    rows: &dyn RowsRead,
+    site: &Site,
+    scope: &AccessScope,
+    agent: &AgentId,
+) -> Option<u64> {
     (!site.quality.scorecards.is_empty()).then(|| {
-        let prefix = Index::AgentState(agent, ReviewState::Scored).prefix();
-        rows.scan(Table::ReviewIndex, &prefix, None, UNREAD_MAX)
-            .len() as u64
+        let unread =
+            indexed(rows, Index::AgentState(agent, ReviewState::Scored), None).take(UNREAD_MAX);
+        unread.filter(|row| scope.sees_work(&row.work)).count() as u64
     })
 }

@@ -8,6 +8,7 @@ use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 
 use crate::limits;
+use crate::security::access_scope::AccessScope;
 
 /// A recording without what only the files of its sound and the nodes say.
 pub fn recording(row: &RecordingRow) -> api::Recording {
@@ -49,6 +50,7 @@ pub fn recording(row: &RecordingRow) -> api::Recording {
 /// lately. The latest mark comes first, as it stands last in the agent's row.
 pub(super) fn reviewed(
     rows: &dyn RowsRead,
+    scope: &AccessScope,
     agent: &AgentId,
     ids: &[RecordingId],
     now: TimeMs,
@@ -56,7 +58,7 @@ pub(super) fn reviewed(
     let is_shown = |row: &RecordingRow| {
         let review = row.review.as_ref();
         let is_new = |review: &Review| now.since(review.at) <= limits::REVIEWS_SHOWN_MS;
-        !row.is_message && row.agents.contains(agent) && review.is_some_and(is_new)
+        scope.sees_recording(row) && row.agents.contains(agent) && review.is_some_and(is_new)
     };
     let found = ids.iter().rev().filter_map(|id| {
         let row = rows.get(Table::Recording, &id.0.to_be_bytes())?;

@@ -273,6 +273,8 @@ trunk = "telco"
         let site = Arc::new(read.expect("valid").site);
         let mut state = State::default();
         state.sites.insert(Arc::new(SiteRow {
+            tenures: Arc::default(),
+            delegated_routes: [].into(),
             version: 1,
             applied_at: TimeMs(0),
             site: Arc::clone(&site),

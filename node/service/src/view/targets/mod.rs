@@ -20,8 +20,8 @@ impl AccessScope {
     pub fn sees_target(&self, spec: &TargetSpec) -> bool {
         match self {
             Self::Everything => true,
-            Self::Queues(own) => !spec.goal.queues.is_empty() && spec.goal.queues.is_subset(own),
-            Self::Client(_) | Self::Agent(_) => false,
+            Self::Queues(own, _) => !spec.goal.queues.is_empty() && spec.goal.queues.is_subset(own),
+            Self::Client(_) | Self::Agent(..) => false,
         }
     }
 }

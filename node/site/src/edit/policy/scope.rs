@@ -80,10 +80,10 @@ impl<'e> Scope<'e> {
         let id = AgentId::from(name);
         !self.is_rollback
             && self.site.agents.get(&id).is_some_and(|agent| {
-                let has_mailbox = agent
-                    .extension
-                    .as_ref()
-                    .is_some_and(|extension| self.exists("mailbox", extension.as_str()));
+                let has_mailbox = agent.extension.as_ref().is_some_and(|extension| {
+                    self.exists("mailbox", extension.as_str())
+                        || self.editor.with_voicemail.contains(extension)
+                });
                 agent.queues.is_empty() && (has_mailbox || self.editor.logins.contains(&id))
             })
     }
@@ -130,6 +130,9 @@ impl<'e> Scope<'e> {
         match section {
             "number" => false,
             "extension" if !self.is_free_number(name) => false,
+            // Extensions and queues share the names of voicemail boxes.
+            "extension" if self.exists("queue", name) => false,
+            "queue" if self.exists("extension", name) => false,
             _ if self.editor.queues.is_none() => true,
             "extension" => {
                 let mut agents = after.get("agent").into_iter().flat_map(BTreeMap::values);
@@ -166,11 +169,20 @@ impl<'e> Scope<'e> {
                 self.site.may_use_script(self.editor.client.as_ref(), value)
             }
             "hours" | "callback_hours" => is_usable("hours", value),
-            "extension" if self.is_rollback && !self.stations.contains_key(value) => true,
-            "extension" => is_usable("extension", value) || self.is_spare(value),
+            "extension" if self.editor.is_admin => true,
+            "extension" if self.stations.contains_key(value) => self.owns("extension", value),
+            "extension" if self.is_rollback => {
+                !self.editor.with_private_voicemail.contains(&value.into())
+            }
+            "extension" => !self.exists("extension", value) || self.is_spare(value),
             _ if TARGET_KEYS.contains(&key) => match value.split_once(':') {
                 _ if self.editor.is_admin => true,
                 Some(("outside", _)) => false,
+                Some(("extension", name))
+                    if self.editor.forwarded_outside.contains(&name.into()) =>
+                {
+                    false
+                }
                 // In a number's target, `{id}` could expand to the name of an existing menu.
                 Some(("menu", name)) if !name.contains('{') => is_usable("menu", name),
                 Some((section, name)) => self.owns(section, name),
@@ -180,14 +192,29 @@ impl<'e> Scope<'e> {
         }
     }
 
+    /// Why a reference to an extension in scope was refused, as a suffix of the error.
+    pub(super) fn reason_against(&self, key: &str, value: &str) -> &'static str {
+        match value.strip_prefix("extension:") {
+            Some(name) if self.owns("extension", name) => ": it forwards to an external number",
+            None if key == "extension" && self.owns("extension", value) => {
+                ": it has a name, caller ID, phone, route or voicemail, so it may be someone else's"
+            }
+            _ => "",
+        }
+    }
+
     /// True for an extension without any sign of a user. Assigning another one would expose its calls and voicemail.
     pub(super) fn is_spare(&self, name: &str) -> bool {
         let extension = Extension::from(name);
         let spec = self.site.extensions.get(&extension);
         spec.is_some_and(|spec| {
-            spec.name.is_none() && spec.contact.is_none() && spec.client == self.editor.client
+            spec.name.is_none()
+                && spec.contact.is_none()
+                && spec.caller_id.is_none()
+                && (self.editor.queues.is_none() || spec.client == self.editor.client)
         }) && !self.stations.contains_key(name)
             && !self.editor.registered.contains(&extension)
+            && !self.editor.with_voicemail.contains(&extension)
             && !self.exists("mailbox", name)
             && !self.routed.contains(&format!("extension:{name}"))
     }

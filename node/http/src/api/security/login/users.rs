@@ -30,6 +30,7 @@ use strowger_service::{NodeContext, tenant};
 
 use super::{Shared, cookie};
 use crate::api::security::tokens;
+use crate::api::site::versions::inactive_level;
 use crate::limits;
 
 const AGENT_NUMBER_DIGITS_MAX: usize = 10;
@@ -71,6 +72,7 @@ pub(super) fn view(user: &UserRow, sessions: u64, now: TimeMs) -> api::User {
         queues: access.queues.iter().map(ToString::to_string).collect(),
         client: access.client.as_ref().map(ToString::to_string),
         login: login.to_owned(),
+        disabled: user.is_disabled,
         totp: user.totp_step.is_some(),
         agent_number: user.agent_number.clone(),
         pin: user.pin.is_some().then(|| pin.to_owned()),
@@ -176,6 +178,33 @@ pub async fn logout(
     let user = managed_user(&context, &name)?;
     login::change(&context, &user, UserChange::Logout).await?;
     applied(&context, |state| state.sessions_of(user.name()).is_empty()).await;
+    Ok(Json(json!({"name": user.name()})))
+}
+
+pub async fn disable(
+    State(context): Shared,
+    Path(name): Path<String>,
+) -> Result<Json<Value>, Refused> {
+    switch(&context, &name, UserChange::Disable).await
+}
+
+pub async fn enable(
+    State(context): Shared,
+    Path(name): Path<String>,
+) -> Result<Json<Value>, Refused> {
+    switch(&context, &name, UserChange::Enable).await
+}
+
+async fn switch(
+    context: &NodeContext,
+    name: &str,
+    change: UserChange,
+) -> Result<Json<Value>, Refused> {
+    let user = managed_user(context, name)?;
+    if !context.state.read().has_level(3) {
+        return Err(inactive_level("disabling or enabling a user", 3).into());
+    }
+    login::change(context, &user, change).await?;
     Ok(Json(json!({"name": user.name()})))
 }
 

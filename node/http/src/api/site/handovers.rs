@@ -1,0 +1,159 @@
+//! Site changes that give a name to another holder: warnings about what stays behind, and the refusal of those whose
+//! data cannot be separated.
+
+use std::ops::Range;
+
+use strowger_core::acd::agent::Activity;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::crm::{self, Customer};
+use strowger_core::ids::{ClientName, TenantId};
+use strowger_core::outbound::task::keys::dnc_list;
+use strowger_core::ports::{Row, RowsRead, Table};
+use strowger_core::security::tenure::{NameHandover, NameKind, NameTerm};
+use strowger_core::site::Site;
+use strowger_core::state::{State, decode_row};
+use strowger_core::statistics::statement::statement_key;
+use strowger_core::time::TimeMs;
+use strowger_platform::fault::{Fault, code};
+use strowger_service::NodeContext;
+use strowger_service::crm::customers::reading;
+use strowger_service::error::Refused;
+
+use crate::limits;
+
+/// How the warning about the voicemail of a name that changes hands begins.
+pub(super) const VOICEMAIL_WARNING: &str = "the previous holder's voicemail";
+
+/// Checks the change from version `base` to `site`, and returns its warnings.
+pub(super) async fn check(
+    context: &NodeContext,
+    site: &Site,
+    base: u64,
+    rollback: Option<u64>,
+) -> Result<Vec<String>, Refused> {
+    let tenures = context.state.read().tenures_after(site, rollback);
+    let handovers: Vec<NameHandover<'_>> = tenures.name_handovers(base + 1).collect();
+    let mut warnings = Vec::new();
+    for handover in handovers {
+        let (kind, name) = (handover.kind.as_str(), handover.name);
+        let is_reuse = handover.is_reuse() && rollback.is_none();
+        let mut obstacle = live_obstacle(&context.state.read(), &site.tenant, handover);
+        if is_reuse && handover.kind == NameKind::Client {
+            let (tenant, client) = (site.tenant.clone(), ClientName::from(name));
+            let terms = tenures.terms(handover.kind, name).iter();
+            let spans: Vec<_> = terms.filter_map(id_range).collect();
+            let found = reading(context, move |rows| {
+                client_data(rows, &tenant, &client, &spans)
+            })
+            .await?;
+            obstacle = found.map(|data| {
+                (
+                    data,
+                    "choose another name, or restore the client with `strowger site rollback`",
+                )
+            });
+        }
+        if let Some((data, next)) = obstacle {
+            let what = format!("{kind} {name} would pass to another holder, but still has {data}");
+            return Err(Refused(Fault::new(code::NAME_HAS_DATA, what, next)));
+        }
+        if is_reuse && matches!(handover.kind, NameKind::Agent | NameKind::Queue) {
+            warnings.push(format!("{kind} {name} does not inherit the history, users and tokens of the removed one; `strowger site rollback` restores that one"));
+        }
+        let count = context
+            .state
+            .read()
+            .handed_over_messages(&site.tenant, handover)
+            .filter(|row| row.is_message())
+            .count();
+        if count > 0 {
+            warnings.push(format!("{VOICEMAIL_WARNING} at {kind} {name} is hidden ({count} message(s)); `strowger site rollback` restores it"));
+        }
+    }
+    Ok(warnings)
+}
+
+fn id_range(term: &NameTerm) -> Option<Range<u64>> {
+    Some(term.from.first_id..term.until?.first_id)
+}
+
+/// Work that the next holder would be given, and how to resolve that.
+fn live_obstacle(
+    state: &State,
+    tenant: &TenantId,
+    handover: NameHandover<'_>,
+) -> Option<(&'static str, &'static str)> {
+    let name = handover.name;
+    match handover.kind {
+        NameKind::Campaign => {
+            let has_list = state.campaigns.contains_key(&(tenant.clone(), name.into()));
+            (has_list && handover.old.ownership != handover.new.ownership).then_some((
+                "its call list and results",
+                "give the campaign of the new client or queue another name",
+            ))
+        }
+        NameKind::Queue => {
+            let mut open = state.conversations.values();
+            open.any(|row| row.queue.as_str() == name)
+                .then_some(("open conversations", "close or transfer them first"))
+        }
+        NameKind::Agent if handover.is_reuse() => {
+            let agent = state.agents.get(&(tenant.clone(), name.into()))?;
+            let is_busy = matches!(agent.activity, Activity::Offered(_) | Activity::Talking(_))
+                || !agent.inbox.slots.is_empty();
+            is_busy.then_some((
+                "a call or conversation",
+                "wait until it has ended, or choose another ID",
+            ))
+        }
+        NameKind::Agent | NameKind::Client | NameKind::Team | NameKind::Extension => None,
+    }
+}
+
+/// The first kind of data that billing, dialling or screen pops would attribute to a new client of this name.
+fn client_data(
+    rows: &dyn RowsRead,
+    tenant: &TenantId,
+    client: &ClientName,
+    spans: &[Range<u64>],
+) -> Option<&'static str> {
+    let has_rows = |table, prefix: &[u8]| !rows.scan(table, prefix, None, 1).is_empty();
+    let mut statements = statement_key(tenant, client, TimeMs(0));
+    statements.truncate(statements.len() - size_of::<u64>());
+    let has_cdrs = |span: &Range<u64>| {
+        scan(
+            rows,
+            Table::Cdr,
+            Vec::new(),
+            Some(&span.start.saturating_sub(1).to_be_bytes()),
+        )
+        .filter_map(|(_, value)| decode_row::<CdrRow>(&value))
+        .take_while(|cdr| cdr.id.0 < span.end)
+        .any(|cdr| cdr.client.as_ref() == Some(client))
+    };
+    if has_rows(Table::OptOut, &dnc_list(tenant, Some(client))) {
+        Some("a DNC list")
+    } else if has_rows(Table::Statement, &statements) {
+        Some("statements")
+    } else if spans.iter().any(has_cdrs) {
+        Some("CDRs")
+    } else {
+        scan(rows, Table::Customer, crm::keys::customers(tenant), None)
+            .filter_map(|(_, value)| decode_row::<Customer>(&value))
+            .any(|customer| customer.profile.client.as_ref() == Some(client))
+            .then_some("customers")
+    }
+}
+
+fn scan<'r>(
+    rows: &'r dyn RowsRead,
+    table: Table,
+    prefix: Vec<u8>,
+    after: Option<&[u8]>,
+) -> impl Iterator<Item = Row> + use<'r> {
+    let first = rows.scan(table, &prefix, after, limits::PAGE_MAX);
+    let pages = std::iter::successors(Some(first), move |page| {
+        Some(rows.scan(table, &prefix, Some(&page.last()?.0), limits::PAGE_MAX))
+    });
+    pages.flatten()
+}

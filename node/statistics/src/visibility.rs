@@ -1,0 +1,47 @@
+//! The part of a name's statistics that belongs to its other holders, and is hidden from a scoped reader.
+
+use std::ops::Range;
+
+use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally};
+use strowger_core::time::TimeMs;
+
+/// What a reader may not see of one subject.
+#[derive(Clone, Debug, Default)]
+pub struct HiddenStatistics {
+    /// The other holders' periods.
+    pub periods: Vec<Range<TimeMs>>,
+    /// What was counted in them.
+    pub counted: Tally,
+    /// The cumulative statistics after the last of them.
+    pub baseline: Tally,
+}
+
+impl HiddenStatistics {
+    /// True if a hidden period overlaps the 15-minute interval that starts at `quarter`.
+    pub fn hides_quarter(&self, quarter: TimeMs) -> bool {
+        let end = quarter.plus(QUARTER_MS);
+        self.periods
+            .iter()
+            .any(|period| period.start < end && quarter < period.end)
+    }
+
+    /// True if a hidden period ends after `at`.
+    pub fn reaches_past(&self, at: TimeMs) -> bool {
+        self.periods.iter().any(|period| at < period.end)
+    }
+}
+
+/// A reader of statistics.
+pub trait Visibility {
+    /// What is hidden of a subject; `None` if nothing is.
+    fn hidden_statistics(&self, subject: &Subject) -> Option<HiddenStatistics>;
+}
+
+/// A reader who sees every holder's statistics.
+pub struct Unrestricted;
+
+impl Visibility for Unrestricted {
+    fn hidden_statistics(&self, _: &Subject) -> Option<HiddenStatistics> {
+        None
+    }
+}

@@ -1,0 +1,435 @@
+//! Names that are reused or move to another client, and offboarding, as the API shows them.
+
+use serde_json::{Value, json};
+use strowger_api::ops;
+use strowger_platform::secrets::Credentials;
+
+use super::site;
+use super::walk::{recorded_call, scored_review};
+use crate::{Bench, text_at, upload};
+
+/// Zeta's agent g1 answers a recorded call.
+const MORE: &str = r#"[[agent]]
+id = "g1"
+contact = "sip:g1@127.0.0.60:6060"
+queues = ["zeta-sales"]
+record = "always"
+signed_in = true
+qualify_s = 0
+wrap_s = 0
+[[scorecard]]
+name = "card"
+criteria = [{name = "zeta-criterion"}]
+[[hours]]
+name = "office"
+mon = "09:00-17:00"
+[[trunk]]
+name = "out"
+destinations = ["sip:127.0.0.50:5070"]
+sources = ["127.0.0.50/32"]
+auth = "ip"
+qualify_s = 0
+[[route]]
+prefix = "0"
+strip = 1
+trunk = "out"
+"#;
+const PASSWORD: &str = "correct horse battery";
+
+struct Centre {
+    bench: Bench,
+    /// The ids of g1's call, review, recording and closed case.
+    ids: Vec<String>,
+}
+
+impl Drop for Centre {
+    fn drop(&mut self) {
+        self.bench.context.stop.cancel();
+    }
+}
+
+impl Centre {
+    async fn new() -> Self {
+        let bench = Bench::for_two(MORE, &[]).await;
+        let call = recorded_call(&bench).await;
+        let recording = text_at(&bench.get("/v1/recordings").await, "/0/id").to_owned();
+        let ids = vec![
+            call.to_string(),
+            scored_review(&bench, call).await,
+            recording,
+        ];
+        let mut centre = Self { bench, ids };
+        let case =
+            json!({"kind": "complaint", "subject": "late", "client": "zeta", "owner": "agent:g1"});
+        let case = text_at(&centre.post("/v1/cases", case).await, "/id").to_owned();
+        let closed = json!({"state": "closed"});
+        let (status, _, text) = centre
+            .bench
+            .ask("PATCH", &format!("/v1/cases/{case}"), Some(&closed))
+            .await;
+        assert_eq!(status, 200, "{text}");
+        centre.ids.push(case);
+        centre
+    }
+
+    async fn post(&self, path: &str, body: Value) -> Value {
+        let (status, response, text) = self.bench.ask("POST", path, Some(&body)).await;
+        assert!(status < 300, "{path} {body}: {text}");
+        response
+    }
+
+    /// Applies the first site with one replacement.
+    async fn apply(&self, old: &str, new: &str) -> Value {
+        self.post("/v1/site", edited(old, new)).await
+    }
+
+    async fn try_post(&self, token: &str, path: &str, body: Value) -> (u16, String) {
+        self.bench.status(token, "POST", path, &body).await
+    }
+
+    /// Invites a user for g1, and returns the session.
+    async fn invite(&self, inviter: &str) -> String {
+        let user = json!({"name": "gil", "role": "agent", "agent": "g1"});
+        let (_, invited, text) = self
+            .bench
+            .ask_as(Some(inviter), "POST", "/v1/users", Some(&user))
+            .await;
+        let (_, secret) = text_at(&invited, "/link").split_once('#').expect(&text);
+        let session = self
+            .post(
+                "/v1/login/invitation",
+                json!({"invitation": secret, "password": PASSWORD}),
+            )
+            .await;
+        text_at(&session, "/token").to_owned()
+    }
+
+    /// The read operations and events that show a token something of g1's work.
+    async fn traces(&self, token: &str) -> Vec<String> {
+        let reads = ops::all().filter(|one| one.method == "GET" && one.path.starts_with("/v1"));
+        let mut paths: Vec<String> = reads
+            .flat_map(|one| self.ids.iter().map(move |id| one.path.replace("{id}", id)))
+            .collect();
+        // Binary downloads are authorised by the same rows.
+        paths.retain(|path| {
+            !["{", "openapi", "/file", "/sound", "/audio"]
+                .iter()
+                .any(|part| path.contains(part))
+        });
+        paths.dedup();
+        for of in ["agent", "client"] {
+            paths.extend([
+                format!("/v1/figures?of={of}"),
+                format!("/v1/figures/intervals?of={of}"),
+            ]);
+        }
+        let counts = [
+            "\"answered\":1",
+            "\"calls\":1",
+            "reviews\":1",
+            "\"last_caller\":{",
+        ];
+        let has_trace = |text: &str| {
+            self.ids
+                .iter()
+                .map(String::as_str)
+                .chain(counts)
+                .any(|trace| text.contains(trace))
+        };
+        let mut found = Vec::new();
+        for path in paths {
+            let (status, _, text) = self.bench.ask_as(Some(token), "GET", &path, None).await;
+            if status == 200 && has_trace(&text) {
+                found.push(path);
+            }
+        }
+        let end = json!({"id": token.split('.').next(), "type": "agent_sign_out", "agent": "g1"});
+        assert_eq!(self.try_post(token, "/v1/commands", end).await.0, 200);
+        let mut events = self.bench.events_as(token, "0").await;
+        loop {
+            let event = events.event().await;
+            if event["type"] == "command.outcome" {
+                return found;
+            }
+            found
+                .extend(has_trace(&event.to_string()).then(|| text_at(&event, "/type").to_owned()));
+        }
+    }
+
+    async fn assert_blank(&self, token: &str) {
+        assert_eq!(self.traces(token).await, [""; 0]);
+    }
+
+    async fn assert_history(&self, token: &str, paths: &[&str]) {
+        let traces = self.traces(token).await;
+        for path in [
+            "/v1/cdrs/page",
+            "/v1/recordings",
+            "/v1/reviews",
+            "/v1/cases/case",
+            "call.",
+        ]
+        .iter()
+        .chain(paths)
+        {
+            assert!(
+                traces.iter().any(|trace| trace.starts_with(path)),
+                "{path}: {traces:?}"
+            );
+        }
+    }
+
+    async fn supervisor(&self, mut scope: Value) -> String {
+        scope["role"] = json!("supervisor");
+        self.bench.token(scope).await
+    }
+}
+
+fn edited(old: &str, new: &str) -> Value {
+    let text = format!("{}{MORE}", site());
+    assert!(text.contains(old), "{old}");
+    upload(&text.replace(old, new), &[], false)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reused_agent_id_has_no_history_until_a_rollback() {
+    let centre = Centre::new().await;
+    let original = centre
+        .bench
+        .token(json!({"role": "agent", "agent": "g1"}))
+        .await;
+    centre.apply("\"g1\"", "\"g2\"").await;
+    let acme = centre.supervisor(json!({"client": "acme"})).await;
+    let agent = json!({"name": "g1", "values": {"extension": "1050", "queues": ["main"]}});
+    assert_eq!(
+        centre
+            .try_post(&acme, "/v1/site/objects/agent", agent)
+            .await
+            .0,
+        200
+    );
+    let successor = centre
+        .bench
+        .token(json!({"role": "agent", "agent": "g1"}))
+        .await;
+    for token in [&centre.invite(&acme).await, &acme, &successor] {
+        centre.assert_blank(token).await;
+    }
+    assert!(centre.bench.context.bearer(&original).is_none());
+    centre
+        .post("/v1/site/rollback", json!({"version": 1}))
+        .await;
+    assert!(centre.bench.context.bearer(&successor).is_none());
+    centre
+        .assert_history(&original, &["/v1/desk/history"])
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_queue_and_its_agents_move_to_another_client_without_their_history() {
+    let centre = Centre::new().await;
+    let witness = centre
+        .bench
+        .token(json!({"role": "agent", "agent": "g1"}))
+        .await;
+    centre.apply("client = \"zeta\"", "client = \"acme\"").await;
+    let acme = centre.supervisor(json!({"client": "acme"})).await;
+    let newcomer = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
+    for token in [&centre.invite(&acme).await, &acme, &newcomer] {
+        centre.assert_blank(token).await;
+    }
+    centre.assert_history(&witness, &[]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_tokens_of_a_reused_queue_name_see_only_their_own_queue() {
+    let centre = Centre::new().await;
+    let original = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
+    centre.apply("zeta-sales", "interim").await;
+    let change = centre.apply("ring_s = 600", "ring_s = 60").await;
+    assert!(
+        change["warnings"]
+            .to_string()
+            .contains("queue zeta-sales does not inherit")
+    );
+    let successor = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
+    // The agent is the same person, and keeps their own statistics and cases.
+    let traces = centre.traces(&successor).await;
+    assert!(
+        traces.iter().all(|trace| trace.ends_with("of=agent")
+            || trace == "/v1/agents"
+            || trace.contains("case")
+            || trace.starts_with("agent.")),
+        "{traces:?}"
+    );
+    let call = centre.bench.call_to("994499449").await;
+    centre.bench.caller_leaves(call).await;
+    let path = format!("/v1/cdrs/{call}");
+    let status = async |token: &str| centre.bench.ask_as(Some(token), "GET", &path, None).await.0;
+    assert_eq!(
+        [status(&original).await, status(&successor).await],
+        [404, 200]
+    );
+    let (_, figures, _) = centre
+        .bench
+        .ask_as(Some(&successor), "GET", "/v1/figures", None)
+        .await;
+    assert_eq!(figures[0]["offered"], 1);
+    centre
+        .post("/v1/site/rollback", json!({"version": 1}))
+        .await;
+    assert_eq!(status(&original).await, 404);
+    centre.assert_history(&original, &["/v1/overview"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invitation_opens_no_calls_beyond_the_inviters_queues() {
+    let centre = Centre::new().await;
+    centre
+        .apply("queues = [\"zeta-sales\"]\nrecord", "record")
+        .await;
+    centre
+        .post(
+            "/v1/site/objects/queue",
+            json!({"name": "desk", "values": {}}),
+        )
+        .await;
+    let supervisor = centre.supervisor(json!({"queues": ["desk"]})).await;
+    let claim = json!({"queues": ["desk"]});
+    assert_eq!(
+        centre
+            .bench
+            .status(&supervisor, "PATCH", "/v1/site/objects/agent/g1", &claim)
+            .await
+            .0,
+        200
+    );
+    // These have the agent's totals, which the supervisor sees too.
+    let traces = centre.traces(&centre.invite(&supervisor).await).await;
+    assert!(
+        traces
+            .iter()
+            .all(|trace| trace == "/v1/desk" || trace == "/v1/agents"),
+        "{traces:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_or_campaign_name_with_data_is_not_given_to_another() {
+    let centre = Centre::new().await;
+    let (admin, refused) = (&centre.bench.token, (409, "SW0490".to_owned()));
+    let campaign = |queue: &str| {
+        edited(
+            "[[hours]]",
+            &format!(
+                "[[campaign]]\nname = \"spring\"\nqueue = \"{queue}\"\nhours = \"office\"\n[[hours]]"
+            ),
+        )
+    };
+    centre.post("/v1/site", campaign("zeta-sales")).await;
+    centre
+        .post(
+            "/v1/tasks",
+            json!({"campaign": "spring", "number": "+494099449944"}),
+        )
+        .await;
+    assert_eq!(
+        centre.try_post(admin, "/v1/site", campaign("main")).await,
+        refused
+    );
+    centre.apply("\"acme\"", "\"other\"").await;
+    assert_eq!(
+        centre.try_post(admin, "/v1/site", campaign("main")).await,
+        refused
+    );
+    // Acme has no data, and the campaign returns to its own queue.
+    centre.post("/v1/site", campaign("zeta-sales")).await;
+    let zeta = centre.supervisor(json!({"client": "zeta"})).await;
+    let (_, _, tasks) = centre
+        .bench
+        .ask_as(Some(&zeta), "GET", "/v1/tasks?campaign=spring", None)
+        .await;
+    assert!(tasks.contains("99449944"), "{tasks}");
+    centre.apply("\"zeta\"", "\"other\"").await;
+    assert_eq!(
+        centre
+            .try_post(admin, "/v1/site", edited("ring_s = 600", "ring_s = 60"))
+            .await,
+        refused
+    );
+    centre.post("/v1/site/rollback", json!({})).await;
+    centre.assert_history(&zeta, &[]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_supervisor_cannot_combine_overflow_and_external_forwarding() {
+    let centre = Centre::new().await;
+    let acme = centre.supervisor(json!({"client": "acme"})).await;
+    let forward = async |to: &str| {
+        let command = json!({"id": "forward", "type": "extension_forward", "extension": "1001", "always": to});
+        centre.try_post(&acme, "/v1/commands", command).await.0
+    };
+    let target = json!({"no_agents": "extension:1001"});
+    let overflow = async || {
+        centre
+            .bench
+            .status(&acme, "PATCH", "/v1/site/objects/queue/main", &target)
+            .await
+            .0
+    };
+    assert_eq!([forward("0151234567").await, overflow().await], [200, 403]);
+    assert_eq!(
+        [
+            forward("").await,
+            overflow().await,
+            forward("0151234567").await
+        ],
+        [200, 200, 403]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn disabling_a_user_closes_its_stream_and_refuses_logins() {
+    let centre = Centre::new().await;
+    let session = centre.invite(&centre.bench.token).await;
+    let mut events = centre.bench.events_as(&session, "now").await;
+    centre.post("/v1/users/gil/disable", json!({})).await;
+    while !events.next().await.is_close() {}
+    assert_eq!(centre.bench.get("/v1/users").await[0]["disabled"], true);
+    let login = json!({"user": "gil", "password": PASSWORD});
+    assert_eq!(
+        centre.try_post("", "/v1/login", login.clone()).await,
+        (403, "SW0491".to_owned())
+    );
+    centre.post("/v1/users/gil/enable", json!({})).await;
+    centre.post("/v1/login", login).await;
+    assert!(centre.bench.context.bearer(&session).is_none());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rollback_neither_undoes_a_sip_password_reset_nor_passes_a_password_on() {
+    let centre = Centre::new().await;
+    centre.apply("1001-1003", "1001-1004").await;
+    let reset = centre
+        .post("/v1/extensions/1001/reset-password", json!({}))
+        .await;
+    centre.post("/v1/site/rollback", json!({})).await;
+    let change = centre.apply("1001-1003", "1001-1005").await;
+    assert_eq!(text_at(&change, "/generated/0/extension"), "1004");
+    let (context, tenant, extension) = (&centre.bench.context, "demo".into(), "1001".into());
+    let rows = context.cluster.rows();
+    let wanted = Credentials::of("1001", "demo.invalid", text_at(&reset, "/password"));
+    assert!(
+        context
+            .vault
+            .credentials(&*rows, &tenant, &extension)
+            .is_some_and(|stored| *stored == wanted)
+    );
+    assert_eq!(
+        context
+            .vault
+            .former_credentials(&*rows, &tenant, &extension)
+            .len(),
+        1
+    );
+}
