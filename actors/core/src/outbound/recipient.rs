@@ -6,7 +6,9 @@ use crate::amd::AmdResult;
 use crate::call::data::Variables;
 use crate::conversation::Medium;
 use crate::conversation::read::emails;
+use crate::crm::Profile;
 use crate::crm::customer::read_customer;
+use crate::crm::ownership::own_emails;
 use crate::ids::{CustomerId, TenantId};
 use crate::limits;
 use crate::number::E164;
@@ -59,6 +61,12 @@ pub fn address_key(address: &str) -> Option<E164> {
     let is_plain = |part: &str| !part.contains(is_special) && !part.split('.').any(str::is_empty);
     let digits = format!("999{:012}", stable_hash(&address) % 1_000_000_000_000);
     E164::from_digits(&digits).filter(|_| is_plain(user) && is_plain(domain))
+}
+
+/// The address at which campaigns write to a customer. From feature level 3, `email` wins over `dealer_email`.
+pub fn campaign_email(profile: &Profile, level: u32) -> Option<String> {
+    let own = own_emails(profile).pop_first().filter(|_| level >= 3);
+    own.or_else(|| emails(profile).pop_first())
 }
 
 /// True for an [`address_key`].
@@ -162,13 +170,14 @@ impl ContentSpec {
         rows: &(impl RowsRead + ?Sized),
         (tenant, customer): (&TenantId, Option<&CustomerId>),
         data: &TaskData,
+        level: u32,
     ) -> Variables {
         let profile = customer
             .and_then(|id| read_customer(rows, tenant, id))
             .map(|customer| customer.profile);
         let of_customer = |name: &str| match (name, profile.as_ref()?) {
             (NAME, profile) => Some(profile.name.clone()),
-            (EMAIL, profile) => emails(profile).into_iter().next(),
+            (EMAIL, profile) => campaign_email(profile, level),
             (_, profile) => profile.fields.get(name).cloned(),
         };
         let values = self.list_columns().into_iter().filter_map(|name| {
@@ -183,8 +192,18 @@ impl ContentSpec {
     }
 
     /// The variables for a task's flow or text.
-    pub fn task_variables(&self, rows: &(impl RowsRead + ?Sized), task: &Task) -> Variables {
-        let mut values = self.list_values(rows, (&task.tenant, task.customer.as_ref()), &task.data);
+    pub fn task_variables(
+        &self,
+        rows: &(impl RowsRead + ?Sized),
+        task: &Task,
+        level: u32,
+    ) -> Variables {
+        let mut values = self.list_values(
+            rows,
+            (&task.tenant, task.customer.as_ref()),
+            &task.data,
+            level,
+        );
         values.insert(TASK.to_owned(), task.id.to_string());
         if let Some(variant) = self.variant_of(task) {
             values.insert(VARIANT.to_owned(), variant.name.clone());
@@ -203,6 +222,7 @@ impl ContentSpec {
         tenant: &TenantId,
         new: &NewTask,
         now: TimeMs,
+        level: u32,
     ) -> Result<Option<E164>, String> {
         let columns = self.list_columns();
         for (name, value) in &new.data.values {
@@ -231,7 +251,7 @@ impl ContentSpec {
         if self.remind_ms.is_some() && new.data.appointment.is_none_or(|at| at <= now) {
             return Err("a reminder needs an `appointment` in the future".to_owned());
         }
-        let values = self.list_values(rows, (tenant, new.customer.as_ref()), &new.data);
+        let values = self.list_values(rows, (tenant, new.customer.as_ref()), &new.data, level);
         let is_needed = |name: &str| {
             let mut templates = self
                 .creatives()

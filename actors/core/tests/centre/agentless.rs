@@ -447,3 +447,21 @@ fn a_campaign_waits_out_a_wrong_date() {
     round(&mut world);
     assert_eq!(claim(&mut world).len(), 1, "only the lead that is due");
 }
+
+#[test]
+fn campaigns_prefer_the_customers_own_address() {
+    use strowger_core::outbound::recipient::campaign_email;
+
+    let mut profile = crate::crm::profile("C1", &[]);
+    for (field, address) in [
+        ("dealer_email", "dealer@d.example"),
+        ("email", "li@c.example"),
+    ] {
+        profile.fields.insert(field.to_owned(), address.to_owned());
+        assert_eq!(campaign_email(&profile, 3).as_deref(), Some(address));
+    }
+    assert_eq!(
+        campaign_email(&profile, 2).as_deref(),
+        Some("dealer@d.example")
+    );
+}

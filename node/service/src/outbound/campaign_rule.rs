@@ -3,16 +3,15 @@
 use std::time::{Duration, Instant};
 
 use strowger_core::conversation::Medium;
-use strowger_core::conversation::read::emails;
 use strowger_core::crm::facts::{Facts, Needs};
 use strowger_core::crm::formula::{Formula, Reason};
 use strowger_core::crm::{Customer, keys};
 use strowger_core::ids::{CampaignName, ClientName, CustomerId};
 use strowger_core::limits::TASKS_OF_ONE;
-use strowger_core::outbound::recipient::address_key;
+use strowger_core::outbound::recipient::{address_key, campaign_email};
 use strowger_core::outbound::rules::call_list::is_listed_since;
 use strowger_core::outbound::task::{is_do_not_call, keys as task_keys, tasks_at};
-use strowger_core::ports::{RowsRead, Table};
+use strowger_core::ports::{FEATURE_LEVEL, RowsRead, Table};
 use strowger_core::site::{CampaignSpec, Site};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
@@ -171,9 +170,7 @@ impl<'s> Look<'s> {
             .and_then(|spec| spec.content.medium())
             == Some(Medium::Email);
         let address = match is_email.then(|| {
-            emails(profile)
-                .first()
-                .and_then(|address| address_key(address))
+            campaign_email(profile, FEATURE_LEVEL).and_then(|address| address_key(&address))
         }) {
             Some(None) => return Some("no e-mail address"),
             address => address.flatten(),

@@ -55,7 +55,7 @@ impl State {
         content: &ContentSpec,
     ) -> Result<(), Refusal> {
         let found = self.next_eligible(rows, key, Outreach::Call)?;
-        let variables = content.task_variables(rows, &found.task);
+        let variables = content.task_variables(rows, &found.task, self.meta.feature_level);
         let id = self
             .campaign_anchor()
             .and_then(|anchor| self.dial_unattended(rows, found, anchor));
@@ -83,7 +83,8 @@ impl State {
             ..before.clone()
         };
         // The outbox has room, so a refusal concerns only this recipient.
-        let message = compose(rows, &spec.content, account, &task).map_err(Refusal::Conflict);
+        let message = compose(rows, &spec.content, account, &task, self.meta.feature_level)
+            .map_err(Refusal::Conflict);
         match message
             .and_then(|message| self.start_conversation(rows, &key.0, message))
             .map(|reply| reply.message)
@@ -156,9 +157,10 @@ fn compose(
     spec: &ContentSpec,
     account: &AccountId,
     task: &Task,
+    level: u32,
 ) -> Result<Outbound, String> {
     let (values, creative) = (
-        spec.task_variables(rows, task),
+        spec.task_variables(rows, task, level),
         spec.creative_for(spec.variant_of(task)),
     );
     let (address, gap) = match account.medium() == Medium::Email {

@@ -95,7 +95,7 @@ impl State {
         check_wish(site, &wish)?;
         let address = spec
             .content
-            .check_recipient(rows, tenant, &wish, self.meta.now)
+            .check_recipient(rows, tenant, &wish, self.meta.now, self.meta.feature_level)
             .map_err(Refusal::Conflict)?;
         if address.is_some_and(|key| is_do_not_call(rows, site, &wish.campaign, key)) {
             return Err(Refusal::Conflict(

@@ -42,10 +42,10 @@ impl State {
         (site, spec): (&Site, &CampaignSpec),
         task: &Task,
     ) -> Option<(TaskState, &'static str)> {
-        let values = spec
-            .content
-            .is_agentless()
-            .then(|| spec.content.task_variables(rows, task))?;
+        let values = spec.content.is_agentless().then(|| {
+            spec.content
+                .task_variables(rows, task, self.meta.feature_level)
+        })?;
         let address = values.get(EMAIL).and_then(|address| address_key(address));
         if address.is_some_and(|key| is_do_not_call(rows, site, &task.campaign, key)) {
             return Some((TaskState::Never, "the recipient has unsubscribed"));

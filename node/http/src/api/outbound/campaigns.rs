@@ -291,6 +291,7 @@ pub(crate) fn wish_of(
             &site.tenant,
             &task,
             strowger_platform::alarms::wall(),
+            strowger_core::ports::FEATURE_LEVEL,
         )?;
     }
     Ok(task)
