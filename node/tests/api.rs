@@ -9,6 +9,7 @@ mod clients;
 mod copies;
 mod desk;
 mod lamps;
+mod markers;
 mod merging;
 mod own_crm;
 mod owner;

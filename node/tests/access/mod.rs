@@ -15,6 +15,7 @@ use strowger_service::security::permissions::{self, Permissions};
 use strowger_telephony::signalling::auto_answer;
 use tokio_tungstenite::tungstenite::Message;
 
+use super::markers::requests::Values;
 use super::{Bench, Reader, SITE, bench, text_at, upload};
 
 /// Longest wait for a commit.
@@ -170,37 +171,19 @@ pub(super) fn answered(leg: LegId) -> Observation {
 }
 
 /// A request that reaches an operation without changing anything but agent a1.
-fn request(operation: &Operation) -> (String, Value) {
-    let path = operation.path;
-    let path = match operation.path.split('/').nth(2) {
-        Some("agents") => path.replace("{id}", "a1"),
-        Some("loans") => path.replace("{queue}", "main").replace("{agent}", "a1"),
-        Some("queues") => path.replace("{name}", "main"),
-        _ => path
-            .replace("{id}", "nothing")
-            .replace("{kind}", "nothing")
-            .replace("{name}", "nothing")
-            .replace("{number}", "nothing")
-            .replace("{mac}", "nothing")
-            .replace("{date}", "2027-01-01")
-            // A workbook is no text.
-            .replace("/figures/file", "/figures/file?format=csv"),
-    };
-    let body = match operation.command {
-        // One object with the fields of all commands.
-        Some(command) => json!({
-            "id": "x", "type": command, "agent": "a1", "extension": null, "reason": "", "by_s": 1,
-            "call": "nothing", "weight": 1, "customer": null, "callback": "nothing",
-            "node": "nothing", "hours": "nothing", "open": null, "for_s": null, "at": "1001",
-            "text": "", "outcome": "", "ms": 1, "caller": "nothing", "trunk": "nothing", "on": true,
-            "result": "taken", "field": "region", "value": "", "script": "nothing", "question": "nothing",
-            "lead": "nothing",
-            // At the end of a talk it is a whole case.
-            "case": (command == "case_call").then_some("nothing"),
-        }),
-        None => json!({}),
-    };
-    (path, body)
+fn request(values: &Values, operation: &'static Operation) -> (String, Value) {
+    // Each section has a policy of its own.
+    if operation.path.contains("{section}") {
+        return (operation.path.replace(['{', '}'], ""), json!({}));
+    }
+    let request = values.templates(operation)[0].minimal();
+    let body = operation.command.map_or(json!({}), |_| request.body);
+    // Without its query it names no further objects. A workbook is no text.
+    let path = request.path.split('?').next().unwrap_or_default();
+    (
+        path.replace("/figures/file", "/figures/file?format=csv"),
+        body,
+    )
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -240,6 +223,10 @@ async fn every_role_may_use_what_the_table_says() {
             AccessScope::Everything,
         ),
     ];
+    let values = Values::new(|name| {
+        let known = json!({"agent": "a1", "queue": "main", "extension": "1001", "lent_agent": "a1", "spare_queue": "main"});
+        known[name].as_str().unwrap_or("nothing").to_owned()
+    });
     let mut refused = 0;
     for (wish, role, scope) in tokens {
         let token = bench.token(wish.clone()).await;
@@ -249,7 +236,7 @@ async fn every_role_may_use_what_the_table_says() {
             // Metrics are open on this machine, and the customer is none of a live call.
             let is_open = operation.path == "/metrics";
             let is_hidden = operation.name == "customer show" && scope != AccessScope::Everything;
-            let (path, body) = request(operation);
+            let (path, body) = request(&values, operation);
             let (status, code) = bench.status(&token, operation.method, &path, &body).await;
             let permitted = is_open || (operation.permits(role, &scope) && !is_hidden);
             let what = format!("{wish} {} {path} {:?}", operation.method, operation.command);
@@ -262,7 +249,7 @@ async fn every_role_may_use_what_the_table_says() {
         }
     }
     for operation in permissions::all().filter(|one| one.path != "/metrics") {
-        let (path, body) = request(operation);
+        let (path, body) = request(&values, operation);
         let (status, code) = bench.status("wrong", operation.method, &path, &body).await;
         assert_eq!((status, code.as_str()), (401, "SW0601"), "{path}");
     }

@@ -2,10 +2,13 @@
 
 use serde_json::{Value, json};
 use strowger_api::ops;
+use strowger_core::call::{Cause, LegRole};
+use strowger_core::ids::CallId;
+use strowger_core::state::command::Observation;
 use strowger_platform::secrets::Credentials;
 
 use super::site;
-use super::walk::{recorded_call, scored_review};
+use crate::access::answered;
 use crate::{Bench, text_at, upload};
 
 /// Zeta's agent g1 answers a recorded call.
@@ -183,6 +186,46 @@ impl Centre {
         scope["role"] = json!("supervisor");
         self.bench.token(scope).await
     }
+}
+
+/// A finished call to zeta.
+async fn recorded_call(bench: &Bench) -> CallId {
+    let call = bench.call_to("994499449").await;
+    let caller = bench.leg(call, |role| *role == LegRole::Caller);
+    let agent = bench.leg(call, |role| *role != LegRole::Caller);
+    bench.agent_answers(call).await;
+    bench.observe(call, vec![answered(caller)]).await;
+    let ended = [caller, agent].map(|leg| Observation::LegEnded {
+        leg,
+        quality: None,
+        sip_call_id: "y".to_owned(),
+        cause: Cause::NORMAL,
+        forward: Vec::new(),
+        other_than: None,
+    });
+    bench.observe(call, ended.into()).await;
+    call
+}
+
+async fn scored_review(bench: &Bench, call: CallId) -> String {
+    let (_, review, text) = bench
+        .ask(
+            "POST",
+            "/v1/reviews",
+            Some(&json!({"contact": call.to_string()})),
+        )
+        .await;
+    let id = review["id"].as_str().expect(&text);
+    let score = json!({"answers": {"zeta-criterion": 1}});
+    let (status, _, text) = bench
+        .ask(
+            "POST",
+            &format!("/v1/reviews/{id}/evaluations"),
+            Some(&score),
+        )
+        .await;
+    assert_eq!(status, 200, "{text}");
+    id.to_owned()
 }
 
 fn edited(old: &str, new: &str) -> Value {

@@ -2,7 +2,6 @@
 
 mod edit_sequences;
 mod handovers;
-mod walk;
 
 use serde_json::{Value, json};
 use strowger_core::ids::{CallId, ClientName};

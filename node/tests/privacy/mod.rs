@@ -6,12 +6,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use strowger_core::call::{Caller, LegRole};
 use strowger_core::ids::{CallId, NodeId};
-use strowger_core::security::access::Role;
-use strowger_core::security::ban::{Offence, Suspect};
 use strowger_core::state::command::{CallArrived, Command, Reply};
 use strowger_platform::masking::Mask;
-use strowger_service::security::access_scope::AccessScope;
-use strowger_service::security::permissions::{self, Permissions};
+use strowger_service::security::permissions;
 
 use super::access::{AT_WORK, answered};
 use super::desk::ended;
@@ -54,7 +51,7 @@ queues = ["main"]
 signed_in = true
 "#;
 
-async fn proposed(bench: &Bench, command: Command) -> Reply {
+pub(super) async fn proposed(bench: &Bench, command: Command) -> Reply {
     let reply = bench
         .context
         .commands
@@ -62,7 +59,7 @@ async fn proposed(bench: &Bench, command: Command) -> Reply {
     reply.await.expect("committed")
 }
 
-async fn arrives(bench: &Bench, from: Caller, to: &str) -> Reply {
+pub(super) async fn arrives(bench: &Bench, from: Caller, to: &str) -> Reply {
     let address = IpAddr::from([127, 0, 0, 1]);
     let epoch = bench.context.state.read().addresses[&address].epoch;
     let arrived = Command::CallArrived(CallArrived {
@@ -70,10 +67,10 @@ async fn arrives(bench: &Bench, from: Caller, to: &str) -> Reply {
         address,
         node: NodeId(1),
         epoch,
+        remote: Some(format!("sip:{}@127.0.0.50", from.number)),
         from,
         to: to.to_owned(),
         sip_call_id: "x".to_owned(),
-        remote: Some(format!("sip:{NUMBER}@127.0.0.50")),
         called: None,
         checkpoint: None,
         replaces: None,
@@ -108,19 +105,8 @@ pub(super) async fn call_to(bench: &Bench, number: &str) -> CallId {
     }
 }
 
-/// Extension 1060 may not call the customer, and somebody guesses the password of an account with that number.
+/// Extension 1060 may not call the customer.
 async fn refuse(bench: &Bench) {
-    let suspect = Suspect {
-        source: IpAddr::from([198, 51, 100, 7]),
-        account: Some(NUMBER.to_owned()),
-        why: Offence::Guesses,
-        count: 5,
-    };
-    let noticed = Command::Suspects {
-        node: NodeId(1),
-        suspects: vec![suspect],
-    };
-    assert_eq!(proposed(bench, noticed).await, Reply::Done);
     let (from, to) = (Caller::at_extension("1060".into()), format!("9{NUMBER}"));
     let reply = arrives(bench, from, &to).await;
     assert!(matches!(reply, Reply::CallRefused(_)), "{reply:?}");
@@ -171,54 +157,9 @@ fn path_to(path: &str, [live, over]: [CallId; 2]) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_operation_tells_a_hidden_number() {
-    let (bench, calls) = exchange().await;
+async fn a_request_can_ask_for_masked_numbers() {
+    let (bench, _) = exchange().await;
     let is_told = |text: &str| HIDDEN.iter().any(|part| text.contains(part));
-    let mut told = 0;
-    for (wish, role, scope) in [
-        (
-            json!({"role": "supervisor"}),
-            Role::Supervisor,
-            AccessScope::Everything,
-        ),
-        (
-            json!({"role": "reader"}),
-            Role::Reader,
-            AccessScope::Everything,
-        ),
-        (
-            json!({"role": "agent", "agent": "c1"}),
-            Role::Agent,
-            AccessScope::Agent("c1".into(), std::sync::Arc::default()),
-        ),
-    ] {
-        let token = bench.token(wish).await;
-        for operation in permissions::all().filter(|one| one.method == "GET") {
-            let is_apart = ["/metrics", "/v1/events"].contains(&operation.path);
-            if is_apart || !operation.permits(role, &scope) {
-                continue;
-            }
-            let path = path_to(operation.path, calls);
-            let (status, _, text) = bench.ask_as(Some(&token), "GET", &path, None).await;
-            assert!(!is_told(&text), "{role:?} is told by {path}: {text}");
-            let (.., whole) = bench.ask("GET", &path, None).await;
-            told += usize::from(status == 200 && is_told(&whole));
-        }
-        if role == Role::Agent {
-            // The agent sees nothing of the call that was given up.
-            continue;
-        }
-        let mut events = bench.events_as(&token, "0").await;
-        loop {
-            let event = events.event().await;
-            assert!(!is_told(&event.to_string()), "{role:?}: {event}");
-            // The last one.
-            if text_at(&event, "/type") == "limit.reached" {
-                break;
-            }
-        }
-    }
-    assert!(told >= 10, "only {told} answers had something to hide");
     let path = "/v1/limits/extension:1060?numbers=last4";
     let limits = bench.get(path).await;
     assert_eq!(text_at(&limits, "/calls/0/to"), "****8000", "{limits}");

@@ -63,7 +63,12 @@ impl Bench {
         self.observe(call, vec![ends(caller), ends(agent)]).await;
         let list = self.get("/v1/recordings").await;
         let id: RecordingId = text_at(&list, "/0/id").parse().expect("a recording");
+        self.store_audio(id).await;
+        id
+    }
 
+    /// Stores half a second of a recording's audio on this node.
+    pub async fn store_audio(&self, id: RecordingId) {
         let context = &self.context;
         let catalog = Catalog::new(&context.cluster, &context.vault);
         catalog.propose_keys([id].into()).await;
@@ -78,7 +83,6 @@ impl Bench {
         );
         service.set_recordings(recordings);
         context.cluster.set_handler(service);
-        id
     }
 
     /// The whole answer to the request for a part of a file.

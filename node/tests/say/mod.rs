@@ -15,7 +15,7 @@ otherwise = "hang_up"
 "#;
 
 /// Writes the program that speaks here: it gives a tone, and notes each text.
-fn install(bench: &Bench) {
+pub(super) fn install(bench: &Bench) {
     let folder = bench._folder.path();
     let tone = (0..4_000).map(|place| if place % 20 < 10 { 9_000 } else { -9_000 });
     let sound = Clip::from_pcm(tone.collect()).to_wav();

@@ -1,0 +1,82 @@
+//! The event stream, and every event type in the catalogue.
+
+use serde_json::{Value, json};
+use strowger_core::operations::event::EventRow;
+use strowger_core::operations::event_types::{EVENT_TYPES, fields};
+use strowger_core::time::TimeMs;
+use strowger_service::security::access_scope::Watch;
+
+use super::fixture::Fixture;
+use super::{SUBJECT, THIRD_PARTY};
+
+/// All stored events that a token receives. A message to an agent in its scope marks their end.
+pub(super) async fn replay(fixture: &Fixture, token: &str, agent: &str) -> Vec<Value> {
+    let bench = &fixture.bench;
+    let mut live = bench.events("now").await;
+    for kind in ["agent_sign_in", "message"] {
+        let command = json!({"id": "end", "type": kind, "agent": agent, "text": "end"});
+        bench.ask("POST", "/v1/commands", Some(&command)).await;
+    }
+    let last = live.until("agent.message").await;
+    let (mut stream, mut events) = (bench.events_as(token, "0").await, Vec::new());
+    loop {
+        let event = stream.event().await;
+        if event["cursor"] == last["cursor"] {
+            return events;
+        }
+        events.push(event);
+    }
+}
+
+/// No event type shows the second client an entity or an author of the first.
+pub(super) async fn assert_catalogue_is_scoped(fixture: &Fixture) {
+    let (bench, foreign, agent) = (
+        &fixture.bench,
+        &fixture.variables[0],
+        fixture.variables[2].get("agent"),
+    );
+    let all = json!(replay(fixture, &bench.token, &agent).await).to_string();
+    for marker in ["zeta1-outcome", SUBJECT.marker, THIRD_PARTY.number] {
+        assert!(all.contains(marker), "the administrator sees {marker}");
+    }
+    let event = |kind: &str, entity: &str, fields| EventRow {
+        at: TimeMs(0),
+        kind: kind.to_owned(),
+        entity: entity.to_owned(),
+        fields,
+    };
+    for role in ["admin", "supervisor", "reader", "agent"] {
+        let access =
+            json!({"role": role, "client": "acme", "agent": (role == "agent").then_some(&agent)});
+        let bearer = bench
+            .context
+            .bearer(&bench.token(access).await)
+            .expect("a valid token");
+        let mut watch = Watch::new(bearer.scope, bearer.name.clone(), false);
+        let state = bench.context.state.read();
+        for (kind, _, list) in EVENT_TYPES {
+            for entity in foreign.values() {
+                let fields = fields(list).map(|(name, _)| {
+                    (
+                        name.to_owned(),
+                        foreign.find(name).unwrap_or(SUBJECT.client).into(),
+                    )
+                });
+                let event = event(kind, entity, fields.collect());
+                assert!(!watch.sees(&state, u64::MAX, &event), "{role}: {event:?}");
+            }
+        }
+        for (author, shown) in [("zeta1-token", 0), ("admin", 1), (bearer.name.as_str(), 1)] {
+            let event = event(
+                "agent.state",
+                &agent,
+                vec![("author".to_owned(), author.into())],
+            );
+            assert_eq!(
+                watch.without_foreign_author(&state, event).fields.len(),
+                shown,
+                "{role}: {author}"
+            );
+        }
+    }
+}

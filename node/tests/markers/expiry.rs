@@ -1,0 +1,153 @@
+//! Rows are deleted when their declared retention has passed, and not before.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use strowger_core::crm::keys;
+use strowger_core::limits::{DAY_MS, EVENTS_PRUNE_EVERY_MS};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::state::command::Command;
+use strowger_core::state::engine::table::RowKey;
+use strowger_core::tables::calls::RECORDING;
+use strowger_core::tables::{self, Declaration, Retention, Visitor};
+
+use super::fixture::Fixture;
+use super::snapshot::{RawRow, Snapshot};
+use super::{SUBJECT, assert_none};
+
+/// Enough sweeps to clear any backlog of the fixture.
+const SWEEPS: u64 = 10;
+const HOUR_MS: u64 = DAY_MS / 24;
+
+/// Runs on a copy of the rows, on virtual time.
+pub(super) fn assert_expiry(fixture: &Fixture) {
+    let planted = fixture.snapshot();
+    let mut checkpoints = BTreeMap::<u64, Vec<(Table, bool)>>::new();
+    // FAQ counts, which are nobody's data, are pruned only when another question is viewed.
+    for declared in tables::all().filter(|one| one.table() != Table::Faq) {
+        let Some(period) = declared.period() else {
+            continue;
+        };
+        let (table, due) = (
+            declared.table(),
+            fixture.started_at + period.ms(Some(&planted.site), None),
+        );
+        checkpoints
+            .entry(due - HOUR_MS)
+            .or_default()
+            .push((table, true));
+        checkpoints
+            .entry(due + granularity_ms(table))
+            .or_default()
+            .push((table, false));
+    }
+    let (mut current, mut faults) = (fixture.snapshot(), Vec::new());
+    for (at, expectations) in checkpoints {
+        current = current
+            .after((0..SWEEPS).map(|sweep| (at + sweep * EVENTS_PRUNE_EVERY_MS, Command::Tick)));
+        for (table, is_kept) in expectations {
+            let rows: Vec<_> = planted
+                .rows(table)
+                .filter(|row| is_ageing(&planted, row))
+                .collect();
+            if rows.is_empty() {
+                faults.push(format!(
+                    "{table:?} has no row that expires: extend plant.txt"
+                ));
+            }
+            let wrong = rows
+                .iter()
+                .find(|row| current.get(table, row.key).is_some() != is_kept);
+            faults.extend(wrong.map(|row| {
+                format!(
+                    "{}: {row}",
+                    if is_kept {
+                        "deleted early"
+                    } else {
+                        "not expired"
+                    }
+                )
+            }));
+        }
+    }
+    faults.extend(orphans(&planted, &current));
+    assert_none(faults);
+}
+
+/// How long a row may outlast its period.
+fn granularity_ms(table: Table) -> u64 {
+    match table {
+        // These are stored by the week and by the day.
+        Table::Contact => 7 * DAY_MS + HOUR_MS,
+        Table::Shift => 3 * DAY_MS,
+        _ => HOUR_MS,
+    }
+}
+
+/// False for the rows to which their table's period does not apply.
+fn is_ageing(planted: &Snapshot, row: &RawRow<'_>) -> bool {
+    match row.table {
+        // A task ages from its completion, and a version from its replacement.
+        Table::Task => row.text().contains("-dropped-x"),
+        Table::History => planted
+            .rows(Table::HistoryByAge)
+            .any(|index| keys::aged(index.key).is_some_and(|aged| aged.2 == row.key)),
+        // Voicemail audio has the mailbox's period.
+        Table::Recording => RECORDING
+            .decode(row.key, row.value)
+            .is_some_and(|row| !row.is_message),
+        // An import's totals stay.
+        Table::CustomerImport => row.identifies(&SUBJECT),
+        _ => true,
+    }
+}
+
+/// The rows that have outlived a parent with which they should have been deleted.
+pub(super) fn orphans(before: &Snapshot, after: &Snapshot) -> Vec<String> {
+    let mut search = OrphanSearch {
+        before,
+        after,
+        faults: Vec::new(),
+    };
+    tables::visit(&mut search);
+    search.faults
+}
+
+struct OrphanSearch<'a> {
+    before: &'a Snapshot,
+    after: &'a Snapshot,
+    faults: Vec<String>,
+}
+
+impl Visitor for OrphanSearch<'_> {
+    fn table<R: Serialize + DeserializeOwned, K: RowKey>(
+        &mut self,
+        declared: &'static Declaration<R, K>,
+    ) {
+        if !matches!(
+            declared.retention,
+            Retention::Cascade(_) | Retention::WithParent
+        ) {
+            return;
+        }
+        let parent = |row: &RawRow<'_>| {
+            let (table, key) =
+                declared.parent_of(&row.context(), &declared.decode(row.key, row.value)?)?;
+            row.context().rows.get(table, &key)
+        };
+        for row in self
+            .after
+            .rows(declared.table)
+            .filter(|row| parent(row).is_none())
+        {
+            if self
+                .before
+                .rows(row.table)
+                .any(|old| old.key == row.key && parent(&old).is_some())
+            {
+                self.faults.push(format!("orphaned: {row}"));
+            }
+        }
+    }
+}

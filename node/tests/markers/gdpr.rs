@@ -1,0 +1,231 @@
+//! The declarations match the stored rows, and the access export and erasure cover them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use strowger_core::crm::{self, personal_data::Traces};
+use strowger_core::ids::NodeId;
+use strowger_core::limits::EVENTS_PRUNE_EVERY_MS;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::state::command::Command;
+use strowger_core::tables::{self, PersonalData};
+
+use super::fixture::Fixture;
+use super::requests::Request;
+use super::snapshot::{RawRow, Snapshot};
+use super::{NUMBER_TWIN, PEOPLE, Person, SUBJECT, THIRD_PARTY, assert_none};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_table_holds_what_it_declares() {
+    let fixture = Fixture::plant("").await;
+    let (planted, context) = (fixture.snapshot(), &fixture.bench.context);
+    // Some rows exist only during a failover or an erasure, or after a retention sweep.
+    let down = Command::NodeDown {
+        node: NodeId(1),
+        incarnation: context.cluster.incarnation(),
+    };
+    let failed_over = planted.after([(context.now().0, down)]);
+    let swept = planted.after([(context.now().0 + EVENTS_PRUNE_EVERY_MS, Command::Tick)]);
+    start_erasure(&fixture).await;
+    let subject = crm::Person {
+        customer: Some(fixture.variables[0].get("customer").as_str().into()),
+        ..Default::default()
+    };
+    let site = Arc::clone(&planted.site);
+    let traces = Traces::new(&site.tenant, &site, &subject);
+    let snapshots = [planted, failed_over, swept, fixture.snapshot()];
+    let mut faults = Vec::new();
+    for declared in tables::all() {
+        let table = declared.table();
+        let rows = || snapshots.iter().flat_map(|snapshot| snapshot.rows(table));
+        let has_client = rows().any(|row| row.is_of(SUBJECT.client));
+        if declared.has_client() && !has_client {
+            faults.push(format!(
+                "{table:?} has no row of the client: extend plant.txt"
+            ));
+        }
+        match (
+            declared.personal_data(),
+            rows().find(|row| row.identifies(&SUBJECT)),
+        ) {
+            (PersonalData::None, Some(row)) => {
+                faults.push(format!("undeclared personal data in {row}"))
+            }
+            (PersonalData::None, None) | (_, Some(_)) => {}
+            // A row of IDs or hashes has no room for a marker, but leads to a planted parent.
+            (PersonalData::Derived, None) if has_client => {}
+            (_, None)
+                if rows().any(|row| declared.belongs_to(&traces, &row.context(), row.value)) => {}
+            (_, None) => faults.push(format!("{table:?} has no marked row: extend plant.txt")),
+        }
+        for (person, other) in [(SUBJECT, NUMBER_TWIN), (NUMBER_TWIN, SUBJECT)] {
+            let crossed =
+                rows().find(|row| row.text().contains(person.marker) && row.is_of(other.client));
+            faults.extend(
+                crossed.map(|row| format!("{} is in {}'s {row}", person.marker, other.client)),
+            );
+        }
+    }
+    assert_none(faults);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn export_expiry_and_erasure_follow_the_declarations() {
+    let fixture = Fixture::plant("").await;
+    fixture.end_live_calls().await;
+    assert_export(&fixture).await;
+    super::expiry::assert_expiry(&fixture);
+    assert_erasure(&fixture).await;
+}
+
+/// The export has all of the subject's markers, and nobody else's.
+async fn assert_export(fixture: &Fixture) {
+    let stored = fixture.snapshot();
+    let path = format!(
+        "/v1/person/data?customer={}",
+        fixture.variables[0].get("customer")
+    );
+    let (status, export) = fixture
+        .send(
+            &fixture.bench.token,
+            &Request::new("GET", &path, Value::Null),
+        )
+        .await;
+    assert_eq!(status, 200, "{export}");
+    let mut faults = Vec::new();
+    for row in stored.all() {
+        let missing = markers(&row.text(), &SUBJECT)
+            .into_iter()
+            .filter(|marker| !export.contains(marker));
+        faults.extend(missing.map(|marker| format!("the export lacks {marker} of {row}")));
+    }
+    let foreign = [
+        THIRD_PARTY.marker,
+        THIRD_PARTY.mention,
+        THIRD_PARTY.subscriber_number(),
+        NUMBER_TWIN.marker,
+        NUMBER_TWIN.mention,
+        NUMBER_TWIN.client,
+    ];
+    for marker in foreign {
+        let lines = export.lines().filter(|line| line.contains(marker)).take(5);
+        faults.extend(lines.map(|line| format!("the export discloses {marker}: {line:.600}")));
+    }
+    // Rows that have only the number cannot be told apart by a marker.
+    let start = export.find("{\"made_at\"").expect("data.json");
+    let data: Value = serde_json::Deserializer::from_str(&export[start..])
+        .into_iter()
+        .next()
+        .expect("a value")
+        .expect("JSON");
+    let empty = data
+        .as_object()
+        .expect("sections")
+        .iter()
+        .filter(|(_, section)| **section == json!([]));
+    faults.extend(empty.map(|(name, _)| format!("the export's section `{name}` is empty")));
+    assert_none(faults);
+}
+
+/// An erasure removes all of the subject's markers and nobody else's, and its receipt counts the rows.
+async fn assert_erasure(fixture: &Fixture) {
+    let (before, context) = (fixture.snapshot(), &fixture.bench.context);
+    start_erasure(fixture).await;
+    let job = tokio::spawn(strowger_gdpr::search::run(Arc::clone(context)));
+    let done = context.until(|state| state.erasures.values().all(|row| row.gone_at.is_some()));
+    tokio::time::timeout(Duration::from_secs(60), done)
+        .await
+        .expect("the erasure ends");
+    job.abort();
+    crate::privacy::proposed(&fixture.bench, Command::Tick).await;
+    let (receipts, after) = (fixture.bench.get("/v1/erasures").await, fixture.snapshot());
+
+    let is_retained =
+        |row: &RawRow<'_>| tables::declaration(row.table).personal_data() == PersonalData::Retained;
+    let is_twins = |row: &RawRow<'_>| {
+        !row.text().contains(SUBJECT.marker)
+            && (row.is_of(NUMBER_TWIN.client) || row.text().contains(NUMBER_TWIN.client))
+    };
+    let left = after
+        .all()
+        .filter(|row| row.identifies(&SUBJECT) && !is_retained(row) && !is_twins(row));
+    let mut faults: Vec<_> = left.map(|row| format!("not erased: {row}")).collect();
+    // The reply cache drops its oldest rows with every command.
+    for table in Table::ALL
+        .into_iter()
+        .filter(|table| *table != Table::Reply)
+    {
+        for row in before.difference(&after, table) {
+            let new = after.rows(table).find(|new| new.key == row.key);
+            let text = new.map(|new| new.text()).unwrap_or_default();
+            let lost_marker = PEOPLE[1..]
+                .iter()
+                .any(|other| markers(&row.text(), other) != markers(&text, other));
+            let count =
+                |text: &str, person: &Person| text.matches(person.subscriber_number()).count();
+            let lost_number = |person| {
+                count(&text, person) < count(&row.text(), person)
+                    || row.identifies(person) && !new.is_some_and(|new| new.identifies(person))
+            };
+            if is_retained(&row)
+                || lost_marker
+                || lost_number(&THIRD_PARTY)
+                || row.is_of(NUMBER_TWIN.client) && lost_number(&NUMBER_TWIN)
+            {
+                faults.push(format!("wrongly erased: {row}"));
+            }
+        }
+    }
+    faults.extend(super::expiry::orphans(&before, &after));
+    faults.extend(miscounts(&receipts[0]["tables"], &before, &after));
+    assert_none(faults);
+}
+
+async fn start_erasure(fixture: &Fixture) {
+    let request = json!({"customer": fixture.variables[0].get("customer"), "sure": true});
+    let (status, _, text) = fixture
+        .bench
+        .ask("POST", "/v1/erasures", Some(&request))
+        .await;
+    assert_eq!(status, 200, "{text}");
+}
+
+/// The tables for which a receipt differs from the rows that changed.
+fn miscounts(receipt: &Value, before: &Snapshot, after: &Snapshot) -> Vec<String> {
+    let counted = tables::all().filter(|one| {
+        matches!(
+            one.personal_data(),
+            PersonalData::Owned | PersonalData::Mentioned
+        )
+    });
+    let wrong = counted.filter_map(|declared| {
+        let (table, mut changed) = (declared.table(), [0, 0]);
+        for row in before.difference(after, table) {
+            match after.get(table, row.key) {
+                // Unrelated alarms may clear meanwhile.
+None if table == Table::Alarm && !row.identifies(&SUBJECT) => {}
+None => changed[0] += 1,
+                // Counters change too, but are no personal data.
+                Some(_) => changed[1] += u64::from(row.identifies(&SUBJECT)),
+            }
+        }
+        let line = receipt.as_array().expect("a list").iter().find(|line| line["table"] == table.name());
+        let stated = ["deleted", "redacted"].map(|field| line.and_then(|line| line[field].as_u64()).unwrap_or(0));
+        // The erasure also redacts the events and audit entries that it causes.
+        let added = after.rows(table).filter(|row| before.get(table, row.key).is_none()).count() as u64;
+        let is_right = stated[0] == changed[0] && (changed[1]..=changed[1] + added).contains(&stated[1]);
+        (!is_right).then(|| format!("{table:?}: {changed:?} rows were deleted and redacted, but the receipt says {stated:?}"))
+    });
+    wrong.collect()
+}
+
+/// A person's markers in a text, such as `quill-note-x`. The suffix separates them from the bytes that follow.
+fn markers(text: &str, person: &Person) -> BTreeSet<String> {
+    let starts = text
+        .match_indices(person.marker)
+        .chain(text.match_indices(person.mention));
+    let found = starts.filter_map(|(start, _)| text[start..].split(' ').next()?.split_once("-x"));
+    found.map(|(marker, _)| format!("{marker}-x")).collect()
+}

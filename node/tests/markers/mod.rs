@@ -1,0 +1,85 @@
+//! The marker tests: privacy and access control, checked for every declared table and operation.
+//!
+//! `plant.txt` stores marked data of three people through real routes and commands. A table that it does not reach, or
+//! an operation for which `requests.txt` yields no valid request, fails a test by name.
+
+mod events;
+mod expiry;
+mod fixture;
+mod gdpr;
+mod operations;
+pub(super) mod requests;
+mod snapshot;
+
+/// Somebody whose data is planted. Each person has their own queues, agents and accounts.
+struct Person {
+    /// Starts their name, ID, address and every text of theirs.
+    marker: &'static str,
+    /// Starts the staff's texts that mention them. An erasure may leave these, without the name.
+    mention: &'static str,
+    number: &'static str,
+    client: &'static str,
+}
+
+/// The data subject.
+const SUBJECT: Person = Person {
+    marker: "quill",
+    mention: "aboutq",
+    number: "+493099449944",
+    client: "zeta",
+};
+/// Another customer of the same client.
+const THIRD_PARTY: Person = Person {
+    marker: "tansy",
+    mention: "aboutt",
+    number: "+493077337733",
+    client: "zeta",
+};
+/// Calls the second client from the subject's number.
+const NUMBER_TWIN: Person = Person {
+    marker: "orrin",
+    mention: "abouto",
+    number: SUBJECT.number,
+    client: "acme",
+};
+const PEOPLE: [Person; 3] = [SUBJECT, THIRD_PARTY, NUMBER_TWIN];
+
+impl Person {
+    /// The part of the number that every format has.
+    fn subscriber_number(&self) -> &'static str {
+        &self.number["+4930".len()..]
+    }
+}
+
+fn data_file(name: &str) -> String {
+    std::fs::read_to_string(format!("tests/markers/{name}"))
+        .expect("tests run in their crate's directory")
+}
+
+/// The lines of a data file, without comments.
+fn statements(text: &str) -> impl Iterator<Item = &str> {
+    text.lines()
+        .filter(|line| !line.is_empty() && !line.starts_with('#'))
+}
+
+/// Replaces each `<name>`.
+fn expand(template: &str, lookup: impl Fn(&str) -> String) -> String {
+    let mut parts = template.split('<');
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (name, rest) = part.split_once('>').expect("a closing bracket");
+        text.extend([&lookup(name), rest]);
+    }
+    text
+}
+
+#[track_caller]
+fn assert_none(mut faults: Vec<String>) {
+    faults.dedup();
+    assert!(
+        faults.is_empty(),
+        "{} faults:\n{}",
+        faults.len(),
+        faults.join("\n")
+    );
+}

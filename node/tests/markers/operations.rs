@@ -1,0 +1,409 @@
+//! Every operation, aimed at the first client's rows under every role and scope.
+
+use serde_json::{Value, json};
+use strowger_api::ops::{self, Access, Class};
+use strowger_core::ids::NodeId;
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::security::ban::{Offence, Suspect};
+use strowger_core::state::command::{Command, Reply};
+use strowger_service::security::permissions::{self, Permissions};
+
+use super::fixture::Fixture;
+use super::requests::{Request, Template, Values, items};
+use super::snapshot::Snapshot;
+use super::{PEOPLE, SUBJECT, assert_none};
+
+/// Serves both clients, and is therefore hidden from both.
+const SHARED_AGENT: &str = "zorro";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_request_is_valid_for_an_administrator() {
+    let fixture = Fixture::plant("").await;
+    let admin = fixture
+        .bench
+        .token(json!({"role": "admin", "name": "root"}))
+        .await;
+    let mut faults = Vec::new();
+    for template in templates(&fixture, 0) {
+        let token = template.setting("$token").as_str().unwrap_or(&admin);
+        let (mut is_reached, mut first) = (false, None);
+        for request in template.requests() {
+            let (status, response) = fixture.send(token, &request).await;
+            let is_expected = template
+                .setting("$error")
+                .as_str()
+                .is_some_and(|error| response.contains(error));
+            // A conflict with an object's state comes after validation and lookup.
+            is_reached |= status < 300 || status == 409 || is_expected;
+            let outcome = format!("{request}: {status} {response:.300}");
+            if status >= 300 && ![404, 409].contains(&status) && !is_expected {
+                faults.push(format!("fix requests.txt for {outcome}"));
+            }
+            first.get_or_insert(outcome);
+        }
+        faults.extend(
+            first
+                .filter(|_| !is_reached)
+                .map(|outcome| format!("fix requests.txt for {outcome}")),
+        );
+    }
+    assert_none(faults);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_operation_crosses_clients() {
+    let fixture = Fixture::plant("").await;
+    super::events::assert_catalogue_is_scoped(&fixture).await;
+    let mut principals = ["reader", "agent", "supervisor", "admin"].map(|role| {
+        let agent = (role == "agent").then(|| fixture.variables[2].get("agent"));
+        Principal::outsider(
+            &fixture,
+            json!({"role": role, "client": "acme", "agent": agent}),
+        )
+    });
+    for principal in &mut principals {
+        principal.hidden.push(SHARED_AGENT.to_owned());
+    }
+    assert_none(walk(&fixture, &mut principals).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_operation_exceeds_a_queue_or_agent_scope() {
+    let fixture = Fixture::plant("").await;
+    let [queue, agent] = ["queue", "agent"].map(|name| fixture.variables[2].get(name));
+    let scopes = [
+        json!({"role": "reader", "queues": [queue]}),
+        json!({"role": "agent", "agent": agent}),
+        json!({"role": "supervisor", "queues": [queue]}),
+    ];
+    assert_none(
+        walk(
+            &fixture,
+            &mut scopes.map(|access| Principal::outsider(&fixture, access)),
+        )
+        .await,
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_operation_gives_a_reused_agent_id_its_history() {
+    let fixture = Fixture::plant("").await;
+    fixture.end_live_calls().await;
+    let (agent, queue) = (
+        fixture.variables[0].get("agent"),
+        fixture.variables[2].get("queue"),
+    );
+    let without = fixture.site.replace(&agent, "zeta1-replacement");
+    fixture.apply(&without).await;
+    fixture
+        .apply(&format!(
+            "{without}[[agent]]\nid = '{agent}'\nextension = '1900'\nqueues = ['{queue}']\n"
+        ))
+        .await;
+    let scopes = [
+        json!({"role": "agent", "agent": agent}),
+        json!({"role": "supervisor", "client": "acme"}),
+    ];
+    let mut principals = scopes.map(|access| Principal {
+        agent: agent.clone(),
+        ..Principal::outsider(&fixture, access)
+    });
+    // One after the other, because the supervisor may remove the agent.
+    for principal in principals.chunks_mut(1) {
+        assert_none(walk(&fixture, principal).await);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_operation_reveals_what_is_masked() {
+    let fixture = Fixture::plant("[privacy]\nsupervisor = 'last 4'\nagent = 'last 4'\n").await;
+    // Password guessing can name any account, including a customer's number.
+    let suspect = Suspect {
+        source: [198, 51, 100, 8].into(),
+        account: Some(SUBJECT.number.to_owned()),
+        why: Offence::Guesses,
+        count: 5,
+    };
+    let ban = Command::Suspects {
+        node: NodeId(1),
+        suspects: vec![suspect],
+    };
+    assert_eq!(
+        crate::privacy::proposed(&fixture.bench, ban).await,
+        Reply::Done
+    );
+    let agent = fixture.variables[0].get("agent");
+    let scopes = [
+        json!({"role": "reader"}),
+        json!({"role": "reader", "client": SUBJECT.client}),
+        json!({"role": "agent", "agent": agent}),
+        json!({"role": "supervisor"}),
+    ];
+    let mut principals = scopes.map(|access| Principal {
+        access,
+        token: String::new(),
+        masked_responses: 0,
+        agent: agent.clone(),
+        // The second form is that of the planted notes.
+        hidden: PEOPLE
+            .iter()
+            .map(|person| person.subscriber_number())
+            .chain(["9944 9944"])
+            .map(str::to_owned)
+            .collect(),
+        is_outsider: false,
+    });
+    // A wallboard shows neither names nor content.
+    principals[0]
+        .hidden
+        .extend(PEOPLE.map(|person| person.marker.to_owned()));
+    assert_none(walk(&fixture, &mut principals).await);
+    for principal in principals {
+        assert!(
+            principal.masked_responses >= 10,
+            "{} saw too little to judge",
+            principal.access
+        );
+    }
+}
+
+struct Principal {
+    /// The request for its token.
+    access: Value,
+    token: String,
+    /// An agent in its scope.
+    agent: String,
+    /// The markers that it may not see.
+    hidden: Vec<String>,
+    /// The first client's rows are outside its scope.
+    is_outsider: bool,
+    masked_responses: usize,
+}
+
+impl Principal {
+    fn outsider(fixture: &Fixture, access: Value) -> Self {
+        Self {
+            access,
+            token: String::new(),
+            masked_responses: 0,
+            agent: fixture.variables[2].get("agent"),
+            hidden: fixture.first_client_markers(),
+            is_outsider: true,
+        }
+    }
+
+    async fn renew_token(&mut self, fixture: &Fixture) {
+        let mut access = self.access.clone();
+        access["name"] = json!(format!("walker{}", log_index(fixture)));
+        self.token = fixture.bench.token(access).await;
+    }
+
+    /// The first word of a text that has a hidden marker and is not excused, with what precedes it.
+    fn leak(&self, text: &str, is_excused: impl Fn(&str) -> bool) -> Option<String> {
+        let is_word = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
+        let present = self.hidden.iter().filter(|marker| text.contains(*marker));
+        present
+            .flat_map(|marker| text.match_indices(marker))
+            .find_map(|(start, marker)| {
+                let end = text.len()
+                    - text[start + marker.len()..]
+                        .trim_start_matches(is_word)
+                        .len();
+                let word = &text[start..end];
+                (!word.starts_with(&self.agent) && !is_excused(word)).then(|| {
+                    text[text.floor_char_boundary(start.saturating_sub(80))..end].to_owned()
+                })
+            })
+    }
+
+    /// What is wrong with the response to a request.
+    async fn check(
+        &mut self,
+        fixture: &Fixture,
+        template: &Template,
+        request: &Request,
+    ) -> Option<String> {
+        let (mut status, mut response) = fixture.send(&self.token, request).await;
+        if response.contains("exceeded the command rate limit") {
+            self.renew_token(fixture).await;
+            (status, response) = fixture.send(&self.token, request).await;
+        }
+        self.masked_responses += usize::from(status == 200 && response.contains("****9944"));
+        let is_staff = self.is_outsider && self.access["client"].is_null();
+        let is_visible = |word: &str| {
+            is_staff
+                && items(template.setting("$staff_see"))
+                    .filter_map(Value::as_str)
+                    .any(|prefix| word.starts_with(prefix))
+        };
+        // Errors and search forms repeat the request.
+        let may_echo = status >= 400 || !request.path.starts_with("/v1");
+        let sent = request.to_string();
+        if let Some(leak) = self.leak(&response, |word| {
+            is_visible(word) || may_echo && sent.contains(word)
+        }) {
+            return Some(format!("{status} reveals `{leak}`"));
+        }
+        let target = if template.operation.command.is_some() {
+            &sent
+        } else {
+            request.path.split('?').next()?
+        };
+        let is_foreign = self.is_outsider && self.leak(target, is_visible).is_some();
+        let is_expected = template
+            .setting("$error")
+            .as_str()
+            .is_some_and(|error| response.contains(error));
+        // A conflict would show that the request got past authorisation.
+        let is_wrong = match self.is_granted(fixture, template) {
+            false => status != 403,
+            true => {
+                (status >= 500 || status == 401) && !is_expected
+                    || is_foreign
+                        && (status < 400 || status == 409 && *template.setting("$refusal") != 409)
+                        && response != "[]"
+            }
+        };
+        is_wrong.then(|| format!("unexpected {status} {response:.200}"))
+    }
+
+    fn is_granted(&self, fixture: &Fixture, template: &Template) -> bool {
+        let bearer = fixture
+            .bench
+            .context
+            .bearer(&self.token)
+            .expect("a valid token");
+        template.operation.permits(bearer.role, &bearer.scope)
+    }
+
+    /// A change outside its scope.
+    fn trespass(&self, fixture: &Fixture, before: &Snapshot, after: &Snapshot) -> Option<String> {
+        let mut idle = None;
+        // The first two record refusals too, and a job maintains the alarms. The site is compared by section.
+        let mut ignored = vec![Table::Audit, Table::Reply, Table::Alarm, Table::Site];
+        if before.site != after.site {
+            // Any new version recomputes all business hours.
+            ignored.extend([Table::Hours, Table::Timer]);
+        }
+        let tables = Table::ALL
+            .into_iter()
+            .filter(|table| !ignored.contains(table));
+        for row in tables.flat_map(|table| {
+            after
+                .difference(before, table)
+                .chain(before.difference(after, table))
+        }) {
+            let text = row.text();
+            if ["command.outcome", "alarm.raised", "alarm.cleared"]
+                .iter()
+                .any(|kind| text.contains(kind))
+                || !row.is_of(SUBJECT.client) && self.leak(&text, |_| false).is_none()
+            {
+                continue;
+            }
+            // Any commit also fires the timers that are due.
+            let now = fixture.bench.context.state.read().meta.now;
+            let idle = idle.get_or_insert_with(|| before.after([(now.0, Command::Tick)]));
+            let is_timers = match before.get(row.table, row.key) {
+                // The key of a new row may depend on its position in the log.
+                None => idle
+                    .difference(before, row.table)
+                    .any(|new| before.get(new.table, new.key).is_none()),
+                old => idle.get(row.table, row.key) != old,
+            };
+            if !is_timers {
+                return Some(format!("changes {row}"));
+            }
+        }
+        None
+    }
+
+    /// The sections of the site file that are outside its scope.
+    async fn foreign_sections(&self, fixture: &Fixture) -> Vec<String> {
+        let site = fixture.bench.get("/v1/site").await;
+        let sections = site["text"].as_str().expect("the site file").split("\n[");
+        sections
+            .filter(|section| self.leak(section, |_| false).is_some())
+            .map(|section| section.trim().to_owned())
+            .collect()
+    }
+}
+
+/// Every operation with a person's IDs: reads first, and last what removes the objects of others.
+fn templates(fixture: &Fixture, person: usize) -> Vec<Template> {
+    let values = Values::new(|name| fixture.variables[person].get(name));
+    let operations =
+        permissions::all().chain(ops::all().filter(|one| one.access == Access::Public));
+    let mut templates: Vec<_> = operations
+        .flat_map(|operation| values.templates(operation))
+        .collect();
+    templates.sort_by_key(|one| {
+        (
+            one.operation.method != "GET",
+            one.setting("$order").as_i64().unwrap_or(0),
+        )
+    });
+    templates
+}
+
+fn log_index(fixture: &Fixture) -> u64 {
+    fixture.bench.context.state.read().meta.index
+}
+
+async fn walk(fixture: &Fixture, principals: &mut [Principal]) -> Vec<String> {
+    let mut faults = Vec::new();
+    for principal in &mut *principals {
+        principal.renew_token(fixture).await;
+        for event in super::events::replay(fixture, &principal.token, &principal.agent).await {
+            let leak = principal.leak(&event.to_string(), |_| false);
+            faults.extend(leak.map(|_| format!("{} receives {event}", principal.access)));
+        }
+    }
+    let sections = principals[0].foreign_sections(fixture).await;
+    let (mut index, mut before) = (log_index(fixture), fixture.snapshot());
+    for (foreign, own) in templates(fixture, 0).iter().zip(&templates(fixture, 2)) {
+        // A login ignores the token.
+        if foreign.operation.class == Class::Login {
+            continue;
+        }
+        let mut requests = foreign.requests();
+        if principals[0].is_outsider {
+            let is_allowed = |input: &str| {
+                principals[0].access["client"].is_null()
+                    && items(own.setting("$handover")).any(|one| one == input)
+            };
+            let reads = own.requests().into_iter().filter(|one| one.method == "GET");
+            for request in own.mixed_with(foreign, is_allowed).into_iter().chain(reads) {
+                if !requests.contains(&request) {
+                    requests.push(request);
+                }
+            }
+        }
+        for principal in &mut *principals {
+            let count = if principal.is_granted(fixture, foreign) {
+                requests.len()
+            } else {
+                1
+            };
+            for request in &requests[..count] {
+                let mut found = Vec::from_iter(principal.check(fixture, foreign, request).await);
+                if principal.is_outsider && log_index(fixture) != index {
+                    let after = fixture.snapshot();
+                    found.extend(principal.trespass(fixture, &before, &after));
+                    if before.site != after.site
+                        && principal.foreign_sections(fixture).await != sections
+                    {
+                        found.push("changes the site outside its scope".to_owned());
+                    }
+                    (index, before) = (log_index(fixture), after);
+                }
+                faults.extend(
+                    found
+                        .iter()
+                        .map(|fault| format!("{} {request}: {fault}", principal.access)),
+                );
+            }
+        }
+    }
+    faults
+}
