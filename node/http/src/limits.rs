@@ -14,9 +14,6 @@ pub const CUSTOMERS_TRY_TIME: Duration = Duration::from_secs(2);
 /// Customers whom one answer to a trial names.
 pub const CUSTOMERS_NAMED: usize = 100;
 
-/// Pages of tasks at which one request looks for those that are meant; the next request goes on.
-pub const TASK_PAGES: usize = 200;
-
 /// Rows of one upload of customers; more are refused.
 pub const IMPORT_UPLOAD_ROWS: usize = 1_000;
 
@@ -41,9 +38,6 @@ pub const PRODUCTS_FOUND_MAX: usize = 20;
 /// Cases that are looked at for one part of a list. If few of them are meant, the part is short, and says where the
 /// next one begins.
 pub const CASES_READ: usize = 10_000;
-
-/// Cases that are looked at to count them; with more, the period has to be shorter.
-pub const CASES_COUNTED: usize = 100_000;
 
 /// Bytes of a request body, other than a site upload.
 pub const BODY_BYTES_MAX: usize = 64 << 10;
@@ -114,10 +108,6 @@ pub const EVENT_READERS_PER_TOKEN: usize = 64;
 
 /// Places among them that only administrators get.
 pub const EVENT_READERS_KEPT: usize = 16;
-
-/// Tokens and non-agent users up to which a client administrator may add more, so that one client cannot exhaust
-/// the cluster's.
-pub const CLIENT_CREDENTIALS_MAX: usize = 50;
 
 /// How often a node looks whether its file with the admin token is right, beside every renewal.
 pub const TOKEN_FILE_LOOK: Duration = Duration::from_secs(10);

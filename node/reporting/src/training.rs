@@ -6,12 +6,11 @@ use std::ops::Range;
 use strowger_api as api;
 use strowger_core::ids::CallId;
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::scan::scan_all;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_core::training::{Training, TrainingRow};
-
-/// Rows read at once.
-const PAGE: usize = 1_024;
+use strowger_service::view::quality::training_call;
 
 /// The wanted calls that started in the period, newest first. Blocks.
 pub fn calls(
@@ -19,25 +18,10 @@ pub fn calls(
     period: Range<TimeMs>,
     is_wanted: impl Fn(CallId, &Training) -> bool,
 ) -> Vec<api::TrainingCall> {
-    let page = |after: Option<&[u8]>| rows.scan(Table::Training, &[], after, PAGE);
-    let pages = std::iter::successors(Some(page(None)), |previous| {
-        Some(page(Some(previous.last()?.0.as_slice())))
-    });
-    let mut calls: Vec<_> = pages
-        .flatten()
+    let mut calls: Vec<_> = scan_all(rows, Table::Training, Vec::new(), None)
         .filter_map(|(_, value)| decode_row::<TrainingRow>(&value))
         .filter(|row| period.contains(&row.started_at) && is_wanted(row.call, &row.training))
-        .map(|row| (row.review(rows), row))
-        .map(|((review, score_permille), row)| api::TrainingCall {
-            call: row.call.to_string(),
-            agent: row.training.agent.to_string(),
-            started_at: row.started_at.rfc3339(),
-            duration_ms: row.duration_ms,
-            recording: row.recording.map(|id| id.to_string()),
-            review: review.map(|id| id.to_string()),
-            score_permille,
-            scenario: row.training.scenario,
-        })
+        .map(|row| training_call(rows, row))
         .collect();
     calls.reverse();
     calls

@@ -17,6 +17,13 @@ use crate::{NodeContext, limits};
 /// Letters of a command id or of a reason.
 pub const WORDS_MAX: usize = 128;
 
+impl NodeContext {
+    /// [`commit`] with the default deadline.
+    pub async fn commit(&self, command: &Command) -> Result<Reply, Refused> {
+        commit(self, command, limits::COMMIT_DEADLINE).await
+    }
+}
+
 /// Proposes a command, with its author, and waits for its reply.
 pub async fn commit(
     context: &NodeContext,

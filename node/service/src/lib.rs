@@ -12,12 +12,16 @@ pub mod desktop;
 pub mod error;
 pub mod filters;
 pub mod limits;
+pub mod named;
 pub mod operations;
 pub mod outbound;
 pub mod pbx;
+pub mod reader;
 pub mod recording;
 pub mod response_cache;
+pub mod reverse_scan;
 pub mod security;
+pub mod site;
 pub mod statistics;
 pub mod view;
 
@@ -412,6 +416,11 @@ impl NodeContext {
         let now = state.meta.clock.date_of(self.cluster.stamp_ms());
         now.max(state.meta.now)
             .before(state.meta.clock.unconfirmed_ms)
+    }
+
+    /// An id above those of all stored rows.
+    pub fn next_id(&self) -> u64 {
+        strowger_core::ids::mint(self.cluster.figures().applied + 1, 0)
     }
 
     /// The audio files of the active sites and outage notices.

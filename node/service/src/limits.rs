@@ -138,3 +138,13 @@ pub const WIPE_OVERDUE_MS: u64 = 24 * 3_600_000;
 
 /// Files for people that are written at the same time on a node. Each one reads all records of calls.
 pub const PERSON_FILES_MAX: usize = 2;
+
+/// Pages of tasks at which one request looks for those that are meant; the next request goes on.
+pub const TASK_PAGES: usize = 200;
+
+/// Cases that are looked at to count them; with more, the period has to be shorter.
+pub const CASES_COUNTED: usize = 100_000;
+
+/// Tokens and non-agent users up to which a client administrator may add more, so that one client cannot exhaust
+/// the cluster's.
+pub const CLIENT_CREDENTIALS_MAX: usize = 50;

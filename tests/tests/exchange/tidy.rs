@@ -218,6 +218,36 @@ fn files_begin_with_their_purpose() {
 }
 
 #[test]
+fn only_listed_modules_bypass_the_scope() {
+    let (_, page) = texts(&["docs/internals/extending.md"]).remove(0);
+    let table = page.lines().filter(|line| line.starts_with("| `api/"));
+    let listed: BTreeSet<&str> = table
+        .flat_map(quoted)
+        .filter(|name| name.starts_with("api/"))
+        .collect();
+    let mut used = BTreeSet::new();
+    for (path, text) in texts(&[".rs"]) {
+        let Some(file) = path.strip_prefix("node/http/src/") else {
+            continue;
+        };
+        let bypasses = words(&text).contains("Bypass") || text.contains(": State<");
+        if bypasses && file != "api/binding.rs" {
+            let covers = |name: &&str| {
+                file == format!("{name}.rs") || name.ends_with('/') && file.starts_with(name)
+            };
+            let entry = listed.iter().copied().find(covers);
+            used.insert(entry.unwrap_or_else(|| {
+                panic!("{path}: use a Reader, or give the reason in extending.md")
+            }));
+        }
+    }
+    assert_eq!(
+        used, listed,
+        "extending.md lists a module that needs no bypass"
+    );
+}
+
+#[test]
 fn nothing_is_left_unfinished() {
     // Split, so that this file does not find itself.
     let marks = [

@@ -1,18 +1,17 @@
 //! Binds handlers to their declarations in [`strowger_api::ops`]. A handler compiles only if it extracts the declared
 //! path parameters, queries and body, in this order, and returns the declared type or a raw `Response`.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{ConnectInfo, Path, Query, Request, State};
+use axum::extract::{ConnectInfo, Path, Query, Request};
 use axum::http::{HeaderMap, Method, Uri};
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter};
-use strowger_api::ops::{FileBody, Operation};
-use strowger_service::NodeContext;
+use strowger_api::ops::Grant::{All, No};
+use strowger_api::ops::{Access, FileBody, Operation};
 use strowger_service::error::Body;
+use strowger_service::reader::{ApiState, Bypass, Reader, Unscoped};
 
-pub type Route = (&'static Operation, MethodRouter<Arc<NodeContext>>);
+pub type Route = (&'static Operation, MethodRouter<ApiState>);
 
 /// Defines a domain's `routes()`. `as unchecked` is for handlers with an opaque response or their own body parser.
 macro_rules! routes {
@@ -27,7 +26,7 @@ macro_rules! routes {
     };
     (@check $id:ident $handler:path, unchecked) => {};
     (@check $id:ident $handler:path,) => {
-        const _: () = super::binding::check::<strowger_api::ops::$id::Inputs, strowger_api::ops::$id::Output, _>(&$handler);
+        const _: () = super::binding::check::<strowger_api::ops::$id::Inputs, strowger_api::ops::$id::Output, _>(&$handler, strowger_api::ops::$id::OPERATION);
     };
 }
 
@@ -38,7 +37,20 @@ pub fn method_filter(operation: &Operation) -> MethodFilter {
         .expect("operations declare standard methods")
 }
 
-pub const fn check<I, O, Args>(_: &impl Signature<Args, Inputs = I, Output: Responds<O>>) {}
+pub const fn check<I, O, Args: Arguments>(
+    _: &impl Signature<Args, Inputs = I, Output: Responds<O>>,
+    operation: &Operation,
+) {
+    assert!(
+        !Args::IS_UNSCOPED || matches!(operation.access, Access::Roles([All | No, All | No, No])),
+        "the operation is granted to scoped principals: extract a `Reader`"
+    );
+}
+
+/// A handler's extractors.
+pub trait Arguments {
+    const IS_UNSCOPED: bool;
+}
 
 /// The declared inputs that a handler extracts, and what it returns.
 pub trait Signature<Args> {
@@ -54,6 +66,10 @@ macro_rules! signatures {
             type Inputs = signatures!(@inputs $($arg)*);
             type Output = R::Output;
         }
+
+        impl<$($arg: Extracts),*> Arguments for ($($arg,)*) {
+            const IS_UNSCOPED: bool = false $(|| $arg::IS_UNSCOPED)*;
+        }
     )+};
 }
 
@@ -62,6 +78,12 @@ signatures! { () (A) (A B) (A B C) (A B C D) (A B C D E) }
 /// An extractor, which prepends the declared inputs that it reads to those of the following arguments.
 pub trait Extracts {
     type Before<Rest>;
+    const IS_UNSCOPED: bool = false;
+}
+
+impl Extracts for Unscoped {
+    type Before<Rest> = Rest;
+    const IS_UNSCOPED: bool = true;
 }
 
 macro_rules! extractors {
@@ -79,7 +101,8 @@ extractors! {
     [T] Body<T> => (T, Rest),
     [T] Json<T> => (T, Rest),
     [] axum::body::Body => (FileBody, Rest),
-    [T] State<T> => Rest,
+    [] Reader => Rest,
+    [] Bypass => Rest,
     [T] ConnectInfo<T> => Rest,
     [] HeaderMap => Rest,
     [] axum::extract::WebSocketUpgrade => Rest,

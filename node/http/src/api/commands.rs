@@ -1,40 +1,32 @@
 //! `POST /v1/commands`: translates an API command for the state machine, and responds after its commit.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::State;
 use strowger_api as api;
 use strowger_core::acd::agent::Activity;
+use strowger_core::acd::monitoring::Listens;
 use strowger_core::call::CallRow;
-use strowger_core::ids::{
-    AgentId, CallId, CustomerId, Extension, HoursName, NodeId, TenantId, TrunkName,
-};
+use strowger_core::ids::{AgentId, CallId, CustomerId, Extension, HoursName, NodeId, TrunkName};
 use strowger_core::state::command::{Action, Command};
 use strowger_core::time::TimeMs;
-use strowger_service::commit::{WORDS_MAX, applied, commit, note};
+use strowger_service::commit::WORDS_MAX;
 use strowger_service::error::{Body, Refused};
-use strowger_service::{NodeContext, tenant};
+use strowger_service::reader::{Reader, Unscoped};
 
 use super::acd::board::permit_callback;
 use super::acd::callbacks::callback_named;
-use super::acd::monitoring;
 use super::call::dial;
 use super::call::transfer::{passed_on, permit_answer};
 use super::cluster::nodes::remove;
 use super::desktop::{current_customer, session};
 use super::outbound::tasks;
 use super::pbx::forwarding;
-use crate::limits;
 
 routes! {
     command => command,
 }
 
-type Shared = State<Arc<NodeContext>>;
-
 pub async fn command(
-    State(context): Shared,
+    reader: Reader,
     Body(command): Body<api::Command>,
 ) -> Result<Json<api::CommandOutcome>, Refused> {
     let api::Command { id, action } = command;
@@ -44,13 +36,13 @@ pub async fn command(
             "use 1 to 128 characters",
         ));
     }
-    context.permit_command(&action)?;
-    context.count_command(&action)?;
-    super::call::data::validate(&context, &action)?;
-    let tenant = tenant(&context.state.read()).unwrap_or_else(|| TenantId::from(""));
+    reader.permit_command(&action)?;
+    reader.count_command(&action)?;
+    super::call::data::validate(&reader, &action)?;
+    let tenant = reader.tenant();
     if let api::Action::CallCustomer { call, customer } = action {
         let with = (call_named(call)?, customer.map(CustomerId::from));
-        session::attach(&context, (id.clone(), tenant), with).await?;
+        session::attach(&reader, (id.clone(), tenant), with).await?;
         return Ok(done(id));
     }
     if let api::Action::CallDial {
@@ -60,34 +52,34 @@ pub async fn command(
         data,
     } = action
     {
-        return dial::dial(&context, (id, tenant), (extension, to), auto_answer, data).await;
+        return dial::dial(&reader, (id, tenant), (extension, to), auto_answer, data).await;
     }
     if session::writes(&action) {
-        session::write(&context, (id.clone(), tenant), action).await?;
+        session::write(&reader, (id.clone(), tenant), action).await?;
         return Ok(done(id));
     }
     if tasks::works_off(&action) || current_customer::serves(&action) {
         let given = (id.clone(), tenant);
         let begun = match tasks::works_off(&action) {
-            true => tasks::work_off(&context, given, action).await?,
-            false => current_customer::serve(&context, given, action).await?,
+            true => tasks::work_off(&reader, given, action).await?,
+            false => current_customer::serve(&reader, given, action).await?,
         };
         let mut answer = done(id);
         answer.0.call = begun.map(|call| call.to_string());
         return Ok(answer);
     }
-    permit_answer(&context, &action)?;
-    permit_callback(&context, &action)?;
-    let later = begins_later(&context, &action);
-    monitoring::note(&context, &action);
-    let action = forwarding::dialled(&context, action).await;
-    forwarding::permit(&context, &action)?;
-    let action = passed_on(&context, action).await?;
-    let action = wanted(action, context.now())?;
+    permit_answer(&reader, &action)?;
+    permit_callback(&reader, &action)?;
+    let later = begins_later(&reader, &action);
+    reader.describe_monitoring(&action);
+    let action = forwarding::dialled(&reader, action).await;
+    reader.permit_forward(&action)?;
+    let action = passed_on(&reader, action).await?;
+    let action = wanted(action, reader.now())?;
     if let Action::Forget { node } = action {
         // The group is changed before the command below could refuse a revoked token.
-        note(&context).await?;
-        remove(&context, node).await?;
+        reader.audit().await?;
+        remove(&*Unscoped::of(&reader)?, node).await?;
     }
     let parked = match &action {
         Action::Park { call, .. } => Some(*call),
@@ -98,14 +90,11 @@ pub async fn command(
         tenant,
         action,
     };
-    commit(&context, &act, limits::COMMIT_DEADLINE).await?;
+    reader.commit(&act).await?;
     if let Some(call) = parked {
         // The next question is where.
         let is_there = |row: &CallRow| row.parked_at().is_some();
-        applied(&context, |state| {
-            state.calls.get(&call).is_none_or(is_there)
-        })
-        .await;
+        reader.applied(&call, |row| row.is_none_or(is_there)).await;
     }
     let mut answer = done(id);
     answer.0.later = later;
@@ -123,20 +112,19 @@ fn done(id: String) -> Json<api::CommandOutcome> {
 }
 
 /// True for a pause or sign-out that waits until the agent's call is over.
-fn begins_later(context: &NodeContext, action: &api::Action) -> bool {
+fn begins_later(reader: &Reader, action: &api::Action) -> bool {
     let (name, is_pause) = match action {
         api::Action::AgentPause { agent, .. } => (agent, true),
         api::Action::AgentSignOut { agent } => (agent, false),
         _ => return false,
     };
-    let state = context.state.read();
-    let mut rows = state.agents.values();
-    let row = rows.find(|row| row.id.as_str() == name.as_str());
-    row.is_some_and(|row| match row.activity {
-        Activity::Offered(_) | Activity::Talking(_) => true,
-        Activity::WrapUp(_) => is_pause,
-        Activity::Idle => false,
-    })
+    reader
+        .agent_row(name)
+        .is_some_and(|row| match row.activity {
+            Activity::Offered(_) | Activity::Talking(_) => true,
+            Activity::WrapUp(_) => is_pause,
+            Activity::Idle => false,
+        })
 }
 
 pub(super) fn call_named(call: String) -> Result<CallId, Refused> {
@@ -195,7 +183,7 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
         api::Action::CallListen { call, at, mode } => Action::Listen {
             call: call_named(call)?,
             at: Extension::from(at),
-            mode: monitoring::mode(mode.as_deref())?,
+            mode: monitoring_mode(mode.as_deref())?,
         },
         api::Action::CallJoin { call, to, by } => Action::Join {
             call: call_named(call)?,
@@ -312,5 +300,15 @@ fn wanted(action: api::Action, now: TimeMs) -> Result<Action, Refused> {
         | api::Action::Help { .. }
         | api::Action::HelpSeen { .. }
         | api::Action::Message { .. } => session::wanted(action)?,
+    })
+}
+
+/// The way to take part that a command names.
+fn monitoring_mode(word: Option<&str>) -> Result<Listens, Refused> {
+    let word = word.unwrap_or(Listens::Hears.as_str());
+    Listens::from_word(word).ok_or_else(|| {
+        let words = Listens::ALL.map(Listens::as_str).join(", ");
+        let what = format!("invalid monitoring mode \"{word}\"");
+        Refused::bad_request(what, &format!("use one of {words}"))
     })
 }

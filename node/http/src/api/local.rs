@@ -3,10 +3,11 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
 use strowger_service::NodeContext;
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::Reader;
 
 use super::acd::loans;
 use super::commands;
@@ -16,7 +17,7 @@ type Pending<T> = Pin<Box<dyn Future<Output = Result<T, Refused>> + Send>>;
 /// `POST /v1/commands`.
 pub fn command(context: Arc<NodeContext>, command: api::Command) -> Pending<api::CommandOutcome> {
     Box::pin(async move {
-        commands::command(State(context), Body(command))
+        commands::command(Reader::new(context)?, Body(command))
             .await
             .map(|outcome| outcome.0)
     })
@@ -25,7 +26,7 @@ pub fn command(context: Arc<NodeContext>, command: api::Command) -> Pending<api:
 /// `POST /v1/loans`.
 pub fn start_loan(context: Arc<NodeContext>, loan: api::NewLoan) -> Pending<()> {
     Box::pin(async move {
-        loans::start_loan(State(context), Body(loan))
+        loans::start_loan(Reader::new(context)?, Body(loan))
             .await
             .map(drop)
     })
@@ -34,7 +35,7 @@ pub fn start_loan(context: Arc<NodeContext>, loan: api::NewLoan) -> Pending<()> 
 /// `DELETE /v1/loans/{queue}/{agent}`.
 pub fn end_loan(context: Arc<NodeContext>, queue_and_agent: (String, String)) -> Pending<()> {
     Box::pin(async move {
-        loans::end_loan(State(context), Path(queue_and_agent))
+        loans::end_loan(Reader::new(context)?, Path(queue_and_agent))
             .await
             .map(drop)
     })

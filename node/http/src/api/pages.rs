@@ -5,18 +5,16 @@
 //! all nodes, and [`answer_pages`] lets the pages of one node ask another.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, Request, State};
+use axum::extract::{Path, Request};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use strowger_service::NodeContext;
 use strowger_service::error::Refused;
-
-type Shared = State<Arc<NodeContext>>;
+use strowger_service::reader::Bypass;
 
 /// A file of the pages.
 pub(super) struct File {
@@ -113,23 +111,23 @@ impl File {
 }
 
 /// The page of an agent.
-pub async fn agent(State(context): Shared, headers: HeaderMap) -> Response {
+pub async fn agent(Bypass(context): Bypass, headers: HeaderMap) -> Response {
     answer(&context, &headers, "agent.html")
 }
 
 /// The wallboard.
-pub async fn wall(State(context): Shared, headers: HeaderMap) -> Response {
+pub async fn wall(Bypass(context): Bypass, headers: HeaderMap) -> Response {
     answer(&context, &headers, "wall.html")
 }
 
 /// The quality review page.
-pub async fn review(State(context): Shared, headers: HeaderMap) -> Response {
+pub async fn review(Bypass(context): Bypass, headers: HeaderMap) -> Response {
     answer(&context, &headers, "review.html")
 }
 
 /// A file that the pages use.
 pub async fn part(
-    State(context): Shared,
+    Bypass(context): Bypass,
     headers: HeaderMap,
     Path(name): Path<String>,
 ) -> Response {
@@ -198,7 +196,7 @@ pub(super) fn node_addresses(context: &NodeContext) -> Vec<IpAddr> {
     nodes.into_iter().map(|(_, address)| address).collect()
 }
 
-pub async fn addresses(State(context): Shared) -> Json<Vec<String>> {
+pub async fn addresses(Bypass(context): Bypass) -> Json<Vec<String>> {
     let nodes = node_addresses(&context);
     Json(nodes.iter().map(ToString::to_string).collect())
 }

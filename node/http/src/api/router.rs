@@ -87,7 +87,7 @@ pub(super) fn router(context: Arc<NodeContext>) -> Router {
         ));
     of(Class::Probe)
         // The path itself is the secret.
-        .route("/listen/{pass}", get(recording::open))
+        .route("/listen/{pass}", get(recording::link::open))
         .merge(conversation::connectors::public_routes())
         // Files without data.
         .route("/agent", get(pages::agent))
@@ -107,5 +107,5 @@ pub(super) fn router(context: Arc<NodeContext>) -> Router {
             availability::gate,
         ))
         .layer(middleware::from_fn(pages::answer_pages))
-        .with_state(context)
+        .with_state(context.into())
 }

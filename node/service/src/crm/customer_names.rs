@@ -13,10 +13,10 @@ use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_platform::fault::code;
 
+use crate::NodeContext;
 use crate::error::Refused;
 use crate::security::principal::Bearer;
 use crate::view::operations::alarms::VIP;
-use crate::{NodeContext, tenant};
 
 /// The name and tier of a customer.
 struct Known {
@@ -56,13 +56,8 @@ impl People {
     /// If the request carries no token.
     pub async fn read(context: &NodeContext, mut ids: Vec<String>) -> Result<Self, Refused> {
         let bearer = Bearer::present()?;
-        let (tenant, site) = {
-            let state = context.state.read();
-            let tenant = tenant(&state);
-            let site = tenant.as_ref().and_then(|tenant| state.site(tenant));
-            let site = site.map(Arc::clone);
-            (tenant, site)
-        };
+        let site = context.site().ok();
+        let tenant = site.as_ref().map(|site| site.tenant.clone());
         let others = match site {
             _ if bearer.sees_names() => Others::All,
             Some(site) if !bearer.scope.is_clients() => Others::OfHouse(site),
@@ -104,40 +99,6 @@ impl People {
             Others::Nobody => false,
         };
         (told.filter(is_shown), None)
-    }
-}
-
-/// Names customers in records where the rows are at hand, such as in a list that is written while it is read.
-pub struct Namer {
-    /// `None` if the bearer may not see names.
-    tenant: Option<TenantId>,
-}
-
-impl Namer {
-    /// For the bearer of the present request.
-    ///
-    /// # Errors
-    /// If the request carries no token.
-    pub fn present(context: &NodeContext) -> Result<Self, Refused> {
-        let sees_names = Bearer::present()?.sees_names();
-        let tenant = tenant(&context.state.read()).filter(|_| sees_names);
-        Ok(Self { tenant })
-    }
-
-    /// The same if people read the records. In exports, nobody is named.
-    pub fn where_read(self, is_read: bool) -> Self {
-        let tenant = self.tenant.filter(|_| is_read);
-        Self { tenant }
-    }
-
-    /// The record with the name of its customer.
-    pub fn named(&self, rows: &dyn RowsRead, record: api::Cdr) -> api::Cdr {
-        let customer = self.tenant.as_ref().zip(record.customer.clone());
-        let known = customer.and_then(|(tenant, id)| read(rows, tenant, id));
-        api::Cdr {
-            name: known.map(|(_, known)| known.name),
-            ..record
-        }
     }
 }
 

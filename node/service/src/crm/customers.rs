@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use strowger_api as api;
 use strowger_core::crm::Profile;
+use strowger_core::crm::merge::read_merged;
+use strowger_core::crm::rules::customers::{customers_with, read_customer};
 use strowger_core::encoding::strict;
 use strowger_core::ids::{AgentId, ClientName, CustomerId, TenantId};
 use strowger_core::limits as core_limits;
@@ -32,11 +34,7 @@ pub fn page_limit(limit: Option<usize>) -> usize {
 
 /// The tenant of the customers, and its site.
 pub fn desk(context: &NodeContext) -> Result<(TenantId, Arc<Site>), Refused> {
-    let state = context.state.read();
-    let row = state.sites.values().next();
-    let row =
-        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
-    Ok((row.site.tenant.clone(), Arc::clone(&row.site)))
+    context.site().map(|site| (site.tenant.clone(), site))
 }
 
 /// Reads rows on a thread that may block, so that other requests do not wait.
@@ -214,4 +212,29 @@ pub fn line_written(row: api::CustomerLine) -> Result<(CustomerId, Written), Str
         client: row.client,
     };
     Ok((id, written))
+}
+
+/// The customer with this id, or the only one with this telephone number. Somebody who was merged is the other one now.
+pub fn resolve_customer(
+    rows: &dyn RowsRead,
+    site: &Site,
+    text: &str,
+) -> Result<CustomerId, String> {
+    let id = CustomerId::from(text);
+    if read_customer(rows, &site.tenant, &id).is_some() {
+        return Ok(id);
+    }
+    if let Some(merged) = read_merged(rows, &site.tenant, &id) {
+        return Ok(merged.into);
+    }
+    let number = numbering::e164(&site.numbering, text);
+    let found = number.map(|number| customers_with(rows, &site.tenant, number));
+    let told: String = text.chars().take(40).collect();
+    match found.unwrap_or_default().as_slice() {
+        [only] => Ok(only.profile.id.clone()),
+        [] => Err(format!("unknown customer {told}")),
+        _ => Err(format!(
+            "several customers have the number {told}: specify a customer id"
+        )),
+    }
 }

@@ -4,3 +4,4 @@ pub mod customer_names;
 pub mod customers;
 pub mod fields;
 pub mod name_search;
+pub mod word_search;

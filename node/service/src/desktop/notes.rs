@@ -14,10 +14,11 @@ use strowger_core::state::command::Command;
 use tokio::sync::{MutexGuard, watch};
 use tokio::time::{Instant, sleep_until};
 
-use crate::commit::{commit, defect};
+use crate::commit::defect;
 use crate::error::Refused;
+use crate::limits;
+use crate::reader::Reader;
 use crate::security::principal::{Bearer, going_on};
-use crate::{NodeContext, limits};
 
 /// Something that is typed about a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -110,13 +111,13 @@ pub fn cleaned(text: &str) -> Result<String, Refused> {
 
 /// Gives the command that writes a text about a call, unless a later one comes before it may be written.
 pub async fn typed(
-    context: &Arc<NodeContext>,
+    reader: &Reader,
     about: (CallId, Typed),
     command: Command,
 ) -> Result<(), Refused> {
-    let slot = context.notes.slot(about)?;
+    let slot = reader.context.notes.slot(about)?;
     let number = slot.next();
-    let context = Arc::clone(context);
+    let reader = reader.clone();
     // The text is written even if the page is closed meanwhile.
     let writing = going_on(async move {
         let mut turn = tokio::select! {
@@ -125,25 +126,26 @@ pub async fn typed(
             turn = slot.wait_turn() => turn,
         };
         *turn = Some(Instant::now());
-        let written = commit(&context, &command, limits::COMMIT_DEADLINE).await;
-        written.map(drop)
+        reader.commit(&command).await.map(drop)
     });
     writing.await.map_err(|error| defect(&error))?
 }
 
 /// Gives a command that has the whole of these texts in it. Those that still wait are not written after that.
 pub async fn whole(
-    context: &NodeContext,
+    reader: &Reader,
     (call, texts): (CallId, &[Typed]),
     command: &Command,
 ) -> Result<(), Refused> {
-    let slots = texts.iter().map(|typed| context.notes.slot((call, *typed)));
+    let slots = texts
+        .iter()
+        .map(|typed| reader.context.notes.slot((call, *typed)));
     let slots = slots.collect::<Result<Vec<Arc<Slot>>, Refused>>()?;
     let mut turns = Vec::new();
     for slot in &slots {
         turns.push(slot.turn.lock().await);
     }
-    commit(context, command, limits::COMMIT_DEADLINE).await?;
+    reader.commit(command).await?;
     for (slot, mut turn) in slots.iter().zip(turns) {
         *turn = Some(Instant::now());
         slot.next();

@@ -1,10 +1,10 @@
 //! A phone in the page of an agent: its login, and the addresses at which it signals.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
 
 use axum::Json;
-use axum::extract::{ConnectInfo, State};
+use axum::extract::ConnectInfo;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, header};
 use strowger_api as api;
@@ -15,8 +15,8 @@ use strowger_platform::turn::ice_server;
 use strowger_platform::webrtc_login::{LASTS_MS, PageLogin};
 
 use crate::error::Refused;
+use crate::reader::Reader;
 use crate::security::access_scope::AccessScope;
-use crate::security::principal::Bearer;
 use crate::{NodeContext, tenant};
 
 /// The ports for SIP over WebSocket on every service address.
@@ -150,11 +150,11 @@ impl NodeContext {
 /// Issues SIP credentials for the agent desktop's WebRTC softphone on the agent's extension. They expire after a
 /// few minutes, or with the access token if sooner. The desktop renews them automatically.
 pub async fn begin(
-    State(context): State<Arc<NodeContext>>,
+    reader: Reader,
     ConnectInfo(client): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
 ) -> Result<Json<api::DeskPhone>, Refused> {
-    let bearer = Bearer::present()?;
+    let (context, bearer) = (&reader.context, &*reader);
     let (Author::Token(token), AccessScope::Agent(..)) = (bearer.author, &bearer.scope) else {
         let next = "sign in to the agent desktop with an agent token";
         return Err(Refused::bad_request(

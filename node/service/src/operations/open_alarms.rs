@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
 use strowger_cluster::beat;
 use strowger_core::ids::NodeId;
@@ -19,11 +19,11 @@ use strowger_platform::alarms::Severity;
 use strowger_platform::fault::{code, remedy};
 
 use super::alarm_events;
-use crate::commit::{applied, commit};
+use crate::commit::applied;
 use crate::crm::customer_names::name_alarms;
 use crate::error::Refused;
+use crate::reader::{Reader, Unscoped};
 use crate::security::access_scope::AccessScope;
-use crate::security::principal::scope;
 use crate::view::operations::alarms::{Finding, alarms, findings};
 use crate::{NodeContext, limits};
 
@@ -324,17 +324,15 @@ pub async fn watch_newcomers(context: Arc<NodeContext>) {
 }
 
 /// Lists active alarms, one per cause, most severe first.
-pub async fn list(
-    State(context): State<Arc<NodeContext>>,
-) -> Result<Json<Vec<api::Alarm>>, Refused> {
-    let mut alarms = context.alarms(&scope());
-    name_alarms(&context, &mut alarms).await?;
+pub async fn list(reader: Reader) -> Result<Json<Vec<api::Alarm>>, Refused> {
+    let mut alarms = reader.context.alarms(&reader.scope);
+    name_alarms(&reader.context, &mut alarms).await?;
     Ok(Json(alarms))
 }
 
 /// Acknowledges the active alarms with a code, until they clear, spread or change severity.
 pub async fn acknowledge(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Path(code): Path<String>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let (code, now) = (code.to_uppercase(), context.now());
@@ -350,12 +348,7 @@ pub async fn acknowledge(
         at,
         faults: found.iter().map(fingerprint).collect(),
     };
-    commit(
-        &context,
-        &Command::Acknowledge(row),
-        limits::COMMIT_DEADLINE,
-    )
-    .await?;
+    context.commit(&Command::Acknowledge(row)).await?;
     applied(&context, |state| {
         state
             .acknowledgements

@@ -91,6 +91,14 @@ impl Bearer {
         present.map_err(|_| unauthorized("missing access token"))
     }
 
+    /// The agent of an agent's login.
+    pub fn agent(&self) -> Option<AgentId> {
+        let AccessScope::Agent(agent, _) = &self.scope else {
+            return None;
+        };
+        Some(agent.clone())
+    }
+
     /// The role as users see it.
     pub fn role_name(&self) -> &'static str {
         let role = if self.scope.is_client_admin() {

@@ -1,38 +1,16 @@
 //! Pending callbacks.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::ids::{CallId, TenantId};
+use strowger_core::ids::CallId;
 use strowger_core::state::command::{Action, Command};
-use strowger_service::commit::commit;
-use strowger_service::crm::customer_names;
 use strowger_service::error::Refused;
-use strowger_service::security::access_scope::Thing;
-use strowger_service::security::principal::scope;
-use strowger_service::{NodeContext, tenant, view};
+use strowger_service::named::One;
+use strowger_service::reader::Reader;
 
-use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
-type One<T> = Result<Json<T>, Refused>;
-
-pub async fn callbacks(State(context): Shared) -> One<Vec<api::Callback>> {
-    let mut list = {
-        let (scope, state) = (scope(), context.state.read());
-        let mut list = view::acd::callbacks(&state);
-        list.retain(|callback| scope.sees(&state, Thing::Callback(&callback.id)));
-        list
-    };
-    let ids = list.iter().filter_map(|callback| callback.customer.clone());
-    let people = customer_names::People::read(&context, ids.collect()).await?;
-    for callback in &mut list {
-        let told = (callback.number.as_str(), callback.name.take());
-        (callback.name, _) = people.named(callback.customer.as_ref(), told);
-    }
-    Ok(Json(list))
+pub async fn callbacks(reader: Reader) -> One<Vec<api::Callback>> {
+    reader.callbacks().await
 }
 
 pub(crate) fn callback_named(id: &str) -> Result<CallId, Refused> {
@@ -41,15 +19,15 @@ pub(crate) fn callback_named(id: &str) -> Result<CallId, Refused> {
 }
 
 pub async fn withdraw(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let callback = callback_named(&id)?;
     let act = Command::Act {
         id: String::new(),
-        tenant: tenant(&context.state.read()).unwrap_or_else(|| TenantId::from("")),
+        tenant: reader.tenant(),
         action: Action::Withdraw { callback },
     };
-    commit(&context, &act, limits::COMMIT_DEADLINE).await?;
+    reader.commit(&act).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }

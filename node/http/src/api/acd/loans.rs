@@ -1,23 +1,21 @@
 //! Agent loans: temporary queue membership, which expires without a configuration change.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
+use strowger_core::acd::agent::AgentRow;
 use strowger_core::ids::{AgentId, QueueName};
 use strowger_core::state::command::Command;
 use strowger_platform::fault::{Fault, code};
-use strowger_service::commit::{applied, commit};
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::Thing;
-use strowger_service::security::principal::{Bearer, about};
-use strowger_service::{NodeContext, tenant, view};
+use strowger_service::security::principal::about;
 
 use crate::limits;
 
 pub async fn start_loan(
-    State(context): State<Arc<NodeContext>>,
+    reader: Reader,
     Body(loan): Body<api::NewLoan>,
 ) -> Result<Json<api::Queue>, Refused> {
     let api::NewLoan {
@@ -31,48 +29,44 @@ pub async fn start_loan(
             "use 1 second to 30 days",
         ));
     }
-    let bearer = Bearer::present()?;
     // Only permanent membership counts, or a borrower could renew a loan indefinitely.
     let is_own = {
-        let state = context.state.read();
-        let spec = state
-            .sites
-            .values()
-            .find_map(|row| row.site.agents.get(&AgentId::from(agent.as_str())));
+        let site = reader.site().unwrap_or_default();
+        let spec = site.agents.get(&AgentId::from(agent.as_str()));
         let mut queues = spec.into_iter().flat_map(|spec| &spec.queues);
         let is_unassigned =
-            spec.is_some_and(|spec| spec.queues.is_empty()) && !bearer.scope.is_clients();
+            spec.is_some_and(|spec| spec.queues.is_empty()) && !reader.scope.is_clients();
         is_unassigned
-            || bearer.scope.sees(&state, Thing::Agent(&agent))
-                && queues.any(|queue| bearer.scope.sees(&state, Thing::Queue(queue.as_str())))
+            || reader.sees(Thing::Agent(&agent))
+                && queues.any(|queue| reader.scope.has_queue(queue))
     };
-    if !is_own && !bearer.scope.is_everything() {
-        return Err(context.forbid(&bearer, &format!("may not lend agent {agent}")));
+    if !is_own && !reader.scope.is_everything() {
+        return Err(reader.forbid(&format!("may not lend agent {agent}")));
     }
     about(&format!("{agent} to {queue} for {for_s} s"));
-    change(&context, &queue, &agent, Some(for_s * 1_000)).await
+    change(&reader, &queue, &agent, Some(for_s * 1_000)).await
 }
 
 pub async fn end_loan(
-    State(context): State<Arc<NodeContext>>,
+    reader: Reader,
     Path((queue, agent)): Path<(String, String)>,
 ) -> Result<Json<api::Queue>, Refused> {
-    change(&context, &queue, &agent, None).await
+    change(&reader, &queue, &agent, None).await
 }
 
 async fn change(
-    context: &NodeContext,
+    reader: &Reader,
     name: &str,
     agent: &str,
     for_ms: Option<u64>,
 ) -> Result<Json<api::Queue>, Refused> {
-    context.permit_things(&Bearer::present()?, std::iter::once(("queue", name)))?;
-    if !context.state.read().has_level(2) {
+    reader.permit_things(std::iter::once(("queue", name)))?;
+    if !reader.has_level(2) {
         let what = "agent loans require feature level 2, which is not active yet";
         return Err(Fault::new(code::REFUSED, what, "upgrade all nodes first").into());
     }
     let unknown = || Refused::not_found(format!("queue {name}"));
-    let tenant = tenant(&context.state.read()).ok_or_else(unknown)?;
+    let tenant = reader.site().map_err(|_| unknown())?.tenant.clone();
     let (key, queue) = (
         (tenant.clone(), AgentId::from(agent)),
         QueueName::from(name),
@@ -83,18 +77,13 @@ async fn change(
         queue: name.into(),
         for_ms,
     };
-    commit(context, &command, limits::COMMIT_DEADLINE).await?;
-    applied(context, |state| {
-        state
-            .agents
-            .get(&key)
-            .is_some_and(|row| row.loans.contains_key(&queue))
-            == for_ms.is_some()
-    })
-    .await;
-    let now = context.now();
-    let queues = view::acd::queues(&context.state.read(), now);
-    queues
+    reader.commit(&command).await?;
+    let has_loan = |row: &AgentRow| row.loans.contains_key(&queue);
+    reader
+        .applied(&key, |row| row.is_some_and(has_loan) == for_ms.is_some())
+        .await;
+    reader
+        .queues()
         .into_iter()
         .find(|one| one.name == name)
         .map(Json)

@@ -4,7 +4,6 @@ pub mod agents;
 pub mod board;
 pub mod callbacks;
 pub mod loans;
-pub mod monitoring;
 pub mod outages;
 pub mod planning;
 pub mod queues;

@@ -1,54 +1,42 @@
 //! Outage mode.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use strowger_api as api;
 use strowger_core::acd::outage::OutageRow;
-use strowger_core::ids::{BlobId, QueueName};
+use strowger_core::ids::QueueName;
 use strowger_core::limits::OUTAGE_NOTICE_MS;
 use strowger_core::site::Site;
 use strowger_core::state::command::Command;
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
-use strowger_platform::fault::{Fault, code};
-use strowger_service::NodeContext;
-use strowger_service::commit::{WORDS_MAX, applied, commit, defect};
+use strowger_service::commit::{WORDS_MAX, defect};
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::{AccessScope, ClientPart};
-use strowger_service::security::principal::{Bearer, about, scope};
+use strowger_service::security::principal::about;
 use strowger_service::view::acd::outages::outage;
 
-use crate::api::pbx::blocklist::{level_2_site, patterns};
+use crate::api::pbx::blocklist::patterns;
 use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 
 const DEFAULT_S: u64 = 4 * 3_600;
 /// A notice for longer than this belongs in the site configuration.
 const MAX_S: u64 = 7 * 86_400;
 
-pub async fn list(State(context): Shared) -> Json<Vec<api::Outage>> {
-    let (scope, state) = (scope(), context.state.read());
-    Json(
-        state
-            .outages
-            .values()
-            .filter(|row| scope.sees_outage(row))
-            .map(outage)
-            .collect(),
-    )
+pub async fn list(reader: Reader) -> Json<Vec<api::Outage>> {
+    Json(reader.list().iter().map(outage).collect())
 }
 
 pub async fn start(
-    State(context): Shared,
+    reader: Reader,
     Body(new): Body<api::NewOutage>,
 ) -> Result<Json<api::Outage>, Refused> {
-    let (site, bearer) = (level_2_site(&context, "outage mode")?, Bearer::present()?);
+    let site = reader.level_2_site("outage mode")?;
     let (for_s, callback) = (new.for_s.unwrap_or(DEFAULT_S), new.callback.unwrap_or(true));
     if !(1..=MAX_S).contains(&for_s) {
         return Err(Refused::bad_request(
@@ -56,16 +44,16 @@ pub async fn start(
             "use 1 second to 7 days",
         ));
     }
-    let queues = queues(&context, &site, &bearer, &new.queues)?;
-    let numbers = numbers(&site, &bearer.scope, &new.numbers)?;
+    let queues = queues(&reader, &site, &new.queues)?;
+    let numbers = numbers(&site, &reader.scope, &new.numbers)?;
     let callers = patterns(&site, &new.callers)?;
     let filters = strowger_core::encoding::encode(&(&queues, &numbers, &callers));
     let id = format!("outage_{:.16}", blake3::hash(&filters).to_hex().as_str());
     about(&id);
-    context.majority().await?;
-    let (label, wav) = notice(&context, new).await?;
-    let notice = replicate(&context, &wav).await?;
-    let started_at = context.now();
+    reader.majority().await?;
+    let (label, wav) = notice(&reader, new).await?;
+    let notice = reader.store_notice(&wav).await?;
+    let started_at = reader.now();
     let row = OutageRow {
         id,
         tenant: site.tenant.clone(),
@@ -75,56 +63,39 @@ pub async fn start(
         notice,
         label,
         callback,
-        started_by: bearer.name,
+        started_by: reader.name.clone(),
         started_at,
         until: started_at.plus(for_s * 1_000),
         calls: 0,
         callbacks: 0,
     };
-    commit(
-        &context,
-        &Command::OutageStart(Box::new(row.clone())),
-        limits::COMMIT_DEADLINE,
-    )
-    .await?;
-    applied(&context, |state| {
-        state
-            .outages
-            .get(&row.id)
-            .is_some_and(|stored| stored.until == row.until)
-    })
-    .await;
-    Ok(Json(outage(
-        context.state.read().outages.get(&row.id).unwrap_or(&row),
-    )))
+    reader
+        .commit(&Command::OutageStart(Box::new(row.clone())))
+        .await?;
+    let is_stored = |stored: &OutageRow| stored.until == row.until;
+    reader
+        .applied(&row.id, |row| row.is_some_and(is_stored))
+        .await;
+    Ok(Json(outage(&reader.get(&row.id).unwrap_or(row))))
 }
 
-pub async fn end(
-    State(context): Shared,
-    Path(id): Path<String>,
-) -> Result<Json<api::Outage>, Refused> {
-    let bearer = Bearer::present()?;
-    let row = context.state.read().outages.get(&id).cloned();
-    let mut row = row
-        .filter(|row| bearer.scope.sees_outage(row))
-        .ok_or_else(|| Refused::not_found(format!("outage {id}")))?;
-    if !bearer.scope.owns_outage(&row) {
-        return Err(context.forbid(&bearer, "may not end an outage that affects other queues"));
+pub async fn end(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Outage>, Refused> {
+    let row = reader.get::<OutageRow>(&id);
+    let mut row = row.ok_or_else(|| Refused::not_found(format!("outage {id}")))?;
+    if !reader.scope.owns_outage(&row) {
+        return Err(reader.forbid("may not end an outage that affects other queues"));
     }
-    commit(&context, &Command::OutageEnd(id), limits::COMMIT_DEADLINE).await?;
-    applied(&context, |state| !state.outages.contains_key(&row.id)).await;
-    row.until = context.now();
+    reader.commit(&Command::OutageEnd(id)).await?;
+    reader
+        .applied::<OutageRow>(&row.id, |row| row.is_none())
+        .await;
+    row.until = reader.now();
     Ok(Json(outage(&row)))
 }
 
 /// The queue filter. It is never empty for a scoped token, since that would mean every queue.
-fn queues(
-    context: &NodeContext,
-    site: &Site,
-    bearer: &Bearer,
-    names: &[String],
-) -> Result<BTreeSet<QueueName>, Refused> {
-    context.permit_things(bearer, names.iter().map(|name| ("queue", name.as_str())))?;
+fn queues(reader: &Reader, site: &Site, names: &[String]) -> Result<BTreeSet<QueueName>, Refused> {
+    reader.permit_things(names.iter().map(|name| ("queue", name.as_str())))?;
     let named: BTreeSet<QueueName> = names
         .iter()
         .map(|name| QueueName::from(name.as_str()))
@@ -136,16 +107,16 @@ fn queues(
             site.queues.keys().map(QueueName::as_str),
         ));
     }
-    if !named.is_empty() || bearer.scope.is_everything() {
+    if !named.is_empty() || reader.scope.is_everything() {
         return Ok(named);
     }
-    match &bearer.scope {
+    match &reader.scope {
         AccessScope::Queues(queues, _) | AccessScope::Client(ClientPart { queues, .. })
             if !queues.is_empty() =>
         {
             Ok(queues.clone())
         }
-        _ => Err(context.forbid(bearer, "has no queues")),
+        _ => Err(reader.forbid("has no queues")),
     }
 }
 
@@ -174,11 +145,11 @@ fn numbers(
 }
 
 /// The label of the notice, and its audio as WAV.
-async fn notice(context: &NodeContext, new: api::NewOutage) -> Result<(String, Vec<u8>), Refused> {
+async fn notice(reader: &Reader, new: api::NewOutage) -> Result<(String, Vec<u8>), Refused> {
     let (label, length_ms, wav) = match (new.text, new.file) {
         (Some(text), None) => {
-            let utterance = crate::api::ivr::tts::utterance(context, &text, new.voice)?;
-            let voices = context.gauges.voices();
+            let utterance = crate::api::ivr::tts::utterance(reader, &text, new.voice)?;
+            let voices = reader.voices();
             let spoken = voices.speak(&utterance, limits::TEXT_SPOKEN).await;
             let clip = spoken.map_err(|why| why.fault(&utterance.text))?;
             (text, clip.duration_ms(), clip.to_wav())
@@ -219,22 +190,4 @@ fn transcode(file: api::OutageFile) -> Result<(String, u64, Vec<u8>), Refused> {
     })?;
     let clip = strowger_site::sound::decode(&file.name, &bytes)?;
     Ok((file.name, clip.duration_ms(), clip.to_wav()))
-}
-
-async fn replicate(context: &NodeContext, wav: &[u8]) -> Result<BlobId, Fault> {
-    let stored = context.blobs.store().put(wav).await;
-    let id = stored
-        .map_err(|error| Fault::new(code::DATA_FOLDER, error.to_string(), "free disk space"))?;
-    if !context
-        .blobs
-        .spread(&context.cluster, &BTreeSet::from([id]))
-        .await
-    {
-        return Err(Fault::new(
-            code::BLOB_MAJORITY,
-            "cannot replicate the notice to a quorum of nodes",
-            "start the nodes that are down",
-        ));
-    }
-    Ok(id)
 }

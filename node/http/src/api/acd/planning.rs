@@ -3,28 +3,21 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use serde_json::{Value, json};
 use strowger_api as api;
 use strowger_api::ops::{CoverageQuery, ForecastQuery, ShiftQuery};
 use strowger_core::acd::shift::ShiftRow;
-use strowger_core::ports::Table;
 use strowger_core::state::command::Command;
-use strowger_core::state::decode_row;
 use strowger_planning::forecast::{Holidays, Request};
 use strowger_planning::limits::{HORIZON_DAYS_MAX, SHIFTS_MAX};
 use strowger_planning::local_time;
-use strowger_service::NodeContext;
 use strowger_service::acd::planning::{Period, Planner};
-use strowger_service::commit::{commit, defect, stored};
+use strowger_service::commit::defect;
 use strowger_service::error::{Body, Refused};
-use strowger_service::security::principal::{about, scope};
+use strowger_service::reader::Reader;
+use strowger_service::security::principal::about;
 use tokio::sync::Semaphore;
-
-use crate::api::pbx::blocklist::level_2_site;
-use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 
 /// These requests may read months of statistics, so further ones wait.
 static RUNNING: Semaphore = Semaphore::const_new(4);
@@ -34,7 +27,7 @@ const PERIOD_DAYS_MAX: u64 = 366;
 const COVERAGE_DAYS_MAX: u64 = 31;
 
 pub async fn forecast_calls(
-    State(context): Shared,
+    reader: Reader,
     Query(query): Query<ForecastQuery>,
 ) -> Result<Json<api::Forecast>, Refused> {
     let Ok(interval_min @ (15 | 30 | 60 | 1_440)) = u16::try_from(query.interval_min.unwrap_or(30))
@@ -59,7 +52,7 @@ pub async fn forecast_calls(
             .map_err(|error| Refused::bad_request(error.what, &error.next))?;
         holidays.insert(day.date(), None);
     }
-    plan(&context, move |planner| {
+    plan(&reader, move |planner| {
         planner.select(query.queue.as_deref(), None)?;
         let (from, _) = planner.period(query.from.as_deref(), PERIOD_DAYS_MAX)?;
         let request = Request {
@@ -74,39 +67,39 @@ pub async fn forecast_calls(
 }
 
 pub async fn list_shifts(
-    State(context): Shared,
+    reader: Reader,
     Query(query): Query<ShiftQuery>,
 ) -> Result<Json<Vec<api::Shift>>, Refused> {
-    plan(&context, move |planner| {
+    plan(&reader, move |planner| {
         select_shifts(&query, planner).map(|period| Json(planner.shifts(period)))
     })
     .await
 }
 
 pub async fn import_shifts(
-    State(context): Shared,
+    reader: Reader,
     Body(import): Body<api::ShiftImport>,
 ) -> Result<Json<api::ShiftsImported>, Refused> {
-    level_2_site(&context, "shift planning")?;
-    let (rows, summary) = plan(&context, move |planner| planner.prepare_import(&import)).await?;
+    reader.level_2_site("shift planning")?;
+    let (rows, summary) = plan(&reader, move |planner| planner.prepare_import(&import)).await?;
     if !summary.dry_run {
-        replace(&context, rows).await?;
+        replace(&reader, rows).await?;
     }
     Ok(Json(summary))
 }
 
 pub async fn remove_shifts(
-    State(context): Shared,
+    reader: Reader,
     Query(query): Query<ShiftQuery>,
 ) -> Result<Json<Value>, Refused> {
-    level_2_site(&context, "shift planning")?;
+    reader.level_2_site("shift planning")?;
     if query.period.is_none() {
         return Err(Refused::bad_request(
             "missing period",
             "give the days to clear, such as --period tomorrow",
         ));
     }
-    let mut rows = plan(&context, move |planner| {
+    let mut rows = plan(&reader, move |planner| {
         select_shifts(&query, planner).map(|period| planner.shift_rows(period))
     })
     .await?;
@@ -120,12 +113,12 @@ pub async fn remove_shifts(
     for row in &mut rows {
         row.entries.clear();
     }
-    replace(&context, rows).await?;
+    replace(&reader, rows).await?;
     Ok(Json(json!({ "removed": count })))
 }
 
 pub async fn shift_coverage(
-    State(context): Shared,
+    reader: Reader,
     Query(query): Query<CoverageQuery>,
 ) -> Result<Json<api::Coverage>, Refused> {
     let shrinkage = query.shrinkage.unwrap_or(0.0);
@@ -135,7 +128,7 @@ pub async fn shift_coverage(
             "use a fraction such as 0.3",
         ));
     }
-    plan(&context, move |planner| {
+    plan(&reader, move |planner| {
         let period = planner.period(query.period.as_deref(), COVERAGE_DAYS_MAX)?;
         planner
             .coverage(query.queue.as_deref(), period, shrinkage)
@@ -145,10 +138,10 @@ pub async fn shift_coverage(
 }
 
 pub async fn shift_adherence(
-    State(context): Shared,
+    reader: Reader,
     Query(query): Query<ShiftQuery>,
 ) -> Result<Json<Vec<api::Adherence>>, Refused> {
-    plan(&context, move |planner| {
+    plan(&reader, move |planner| {
         select_shifts(&query, planner)
             .and_then(|period| planner.adherence(period))
             .map(Json)
@@ -163,42 +156,31 @@ fn select_shifts(query: &ShiftQuery, planner: &mut Planner<'_>) -> Result<Period
 
 /// Runs `work` on a blocking thread, within the request's scope.
 async fn plan<T: Send + 'static>(
-    context: &Arc<NodeContext>,
+    reader: &Reader,
     work: impl FnOnce(&mut Planner<'_>) -> Result<T, Refused> + Send + 'static,
 ) -> Result<T, Refused> {
     let permit = RUNNING.acquire().await.map_err(|error| defect(&error))?;
-    let (context, scope) = (Arc::clone(context), scope());
-    let task = tokio::task::spawn_blocking(move || {
+    let task = reader.blocking(move |reader| {
         let _permit = permit;
-        work(&mut Planner::new(&context, &scope)?)
+        work(&mut reader.planner()?)
     });
-    task.await.map_err(|error| defect(&error))?
+    task.await?
 }
 
 /// Commits the rows, and waits until this node can read them.
-async fn replace(context: &NodeContext, days: Vec<ShiftRow>) -> Result<(), Refused> {
+async fn replace(reader: &Reader, days: Vec<ShiftRow>) -> Result<(), Refused> {
     about(&format!("{} agent-days", days.len()));
-    commit(
-        context,
-        &Command::Shifts(days.clone()),
-        limits::COMMIT_DEADLINE,
-    )
-    .await?;
+    reader.commit(&Command::Shifts(days.clone())).await?;
     let days = Arc::new(days);
-    stored(context, move |rows| {
-        let is_stored = |day: &ShiftRow| {
-            let value = rows.get(
-                Table::Shift,
-                &ShiftRow::key_of(&day.tenant, &day.agent, day.day),
-            );
-            value
-                .and_then(|value| decode_row::<ShiftRow>(&value))
-                .map(|row| row.entries)
-                .unwrap_or_default()
-                == day.entries
-        };
-        days.iter().all(is_stored).then_some(())
-    })
-    .await?;
+    reader
+        .stored(move |reader| {
+            let is_stored = |day: &ShiftRow| {
+                let row =
+                    reader.at::<ShiftRow>(&ShiftRow::key_of(&day.tenant, &day.agent, day.day));
+                row.map(|row| row.entries).unwrap_or_default() == day.entries
+            };
+            days.iter().all(is_stored).then_some(())
+        })
+        .await?;
     Ok(())
 }

@@ -3,22 +3,18 @@
 use strowger_api::Action;
 use strowger_core::call::data::{FROM_CARRIER, is_private};
 use strowger_core::limits::{CALL_VARIABLES, LOOK_UP_VALUE_BYTES};
-use strowger_platform::fault::{Fault, code};
-use strowger_service::NodeContext;
 use strowger_service::error::Refused;
+use strowger_service::reader::Reader;
 
 const NAME_BYTES: usize = 64;
 
-pub(crate) fn validate(context: &NodeContext, action: &Action) -> Result<(), Refused> {
+pub(crate) fn validate(reader: &Reader, action: &Action) -> Result<(), Refused> {
     let data = match action {
         Action::CallData { data, .. } => data,
         Action::CallDial { data, .. } if !data.is_empty() => data,
         _ => return Ok(()),
     };
-    if !context.state.read().has_level(2) {
-        let what = "call data requires feature level 2, which is not active yet";
-        return Err(Fault::new(code::REFUSED, what, "upgrade all nodes first").into());
-    }
+    reader.require_level(2, "call data")?;
     if !(1..=CALL_VARIABLES).contains(&data.len()) {
         return Err(Refused::bad_request(
             format!("`data` has {} variables", data.len()),

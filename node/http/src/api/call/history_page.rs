@@ -4,9 +4,8 @@
 //! is therefore applied here.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
 use jiff::tz::TimeZone;
@@ -17,13 +16,12 @@ use strowger_document::{Cell, Document, Field, Form, Section, Table};
 use strowger_reporting::format::{NONE, duration, translator, url};
 use strowger_service::commit::defect;
 use strowger_service::error::Refused;
+use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::Thing;
 use strowger_service::security::permissions::Permissions;
-use strowger_service::security::principal::Bearer;
-use strowger_service::{NodeContext, view};
+use strowger_service::view;
 
 use super::cdrs;
-use crate::api::recording;
 use crate::api::statistics::report_page::{language, navigation, respond};
 use crate::limits;
 
@@ -55,23 +53,16 @@ fn label(word: &str, language: Language) -> &str {
 }
 
 /// Shows calls in the browser, newest first, with a player for each recording.
-pub async fn page(
-    State(context): State<Arc<NodeContext>>,
-    uri: Uri,
-    headers: HeaderMap,
-) -> Result<Response, Refused> {
+pub async fn page(reader: Reader, uri: Uri, headers: HeaderMap) -> Result<Response, Refused> {
     let Query(mut query): Query<Parameters> = parse(&uri)?;
     query.retain(|_, value| !value.is_empty());
     let language = language(
-        &context,
+        &reader,
         query.get("language").map_or("", String::as_str),
         &headers,
     )?;
-    let (t, zone, bearer) = (
-        translator(language),
-        cdrs::zone(&context),
-        Bearer::present()?,
-    );
+    let t = translator(language);
+    let zone = reader.zone();
     let filters = query
         .iter()
         .filter(|(name, _)| !UNLISTED.contains(&name.as_str()));
@@ -89,11 +80,11 @@ pub async fn page(
         form: Some(form(&query, &zone, language)),
         ..Document::default()
     };
-    let (calls, next) = match search(&context, &query).await {
+    let (calls, next) = match search(&reader, &query).await {
         Ok(found) => found,
         Err(error) => return respond(document, Some(error)).await,
     };
-    let masked = serde_json::to_string(&calls).map(|json| bearer.mask.json(json));
+    let masked = serde_json::to_string(&calls).map(|json| reader.mask.json(json));
     let calls: Vec<Cdr> = masked
         .and_then(|json| serde_json::from_str(&json))
         .map_err(|error| defect(&error))?;
@@ -112,9 +103,7 @@ pub async fn page(
     ];
     let more = if next.is_some() { "+" } else { "" };
     let title = format!("{} ({}{more})", t("Calls", "通话"), calls.len());
-    let rows = calls
-        .iter()
-        .map(|call| row(&context, &bearer, call, &zone, language));
+    let rows = calls.iter().map(|call| row(&reader, call, &zone, language));
     document.sections.push(Section {
         tables: vec![Table {
             text_columns: 8,
@@ -151,7 +140,7 @@ fn link(query: &Parameters, changes: &[(&str, &str)]) -> String {
 
 /// Returns a page of calls and the cursor of older ones.
 async fn search(
-    context: &Arc<NodeContext>,
+    reader: &Reader,
     query: &Parameters,
 ) -> Result<(Vec<Cdr>, Option<String>), Refused> {
     let (mut calls, mut next) = (Vec::new(), query.get("before").cloned());
@@ -167,9 +156,7 @@ async fn search(
         let uri = uri
             .parse::<Uri>()
             .map_err(|error| Refused::bad_request(error.to_string(), "shorten the filter"))?;
-        let page = cdrs::page(State(Arc::clone(context)), parse(&uri)?)
-            .await?
-            .0;
+        let page = cdrs::page(reader.clone(), parse(&uri)?).await?.0;
         calls.extend(page.records);
         next = page.next;
         if next.is_none() || calls.len() >= limits::PAGE_DEFAULT {
@@ -217,17 +204,11 @@ fn form(query: &Parameters, zone: &TimeZone, language: Language) -> Form {
     }
 }
 
-fn row(
-    context: &NodeContext,
-    bearer: &Bearer,
-    call: &Cdr,
-    zone: &TimeZone,
-    language: Language,
-) -> Vec<Cell> {
+fn row(reader: &Reader, call: &Cdr, zone: &TimeZone, language: Language) -> Vec<Cell> {
     let text = |text: Option<&str>| Cell::new(text.unwrap_or(NONE));
     let is_playable = !call.recordings.is_empty()
-        && ops::recording_export::OPERATION.permits(bearer.role, &bearer.scope)
-        && recording::find(context, &call.call).is_ok();
+        && ops::recording_export::OPERATION.permits(reader.role, &reader.scope)
+        && reader.find_recording(&call.call).is_ok();
     let started = local(&call.started_at, zone, "%Y-%m-%d %H:%M");
     let player = Cell {
         audio: Some(ops::recording_export(&call.call).to_string()),
@@ -245,9 +226,11 @@ fn row(
     let agents = answers()
         .filter_map(|one| one.agent.clone())
         .chain(call.agent.clone());
-    let may_review = bearer.is_reviewer()
+    let may_review = reader.is_reviewer()
         && call.agent.is_some()
-        && super::cdrs::site(context).is_some_and(|site| !site.quality.scorecards.is_empty());
+        && reader
+            .site()
+            .is_ok_and(|site| !site.quality.scorecards.is_empty());
     vec![
         Cell::link(
             started,
@@ -257,7 +240,7 @@ fn row(
         Cell::new(&call.to),
         text(call.name.as_deref()),
         sequence(queues),
-        sequence(agents.map(|id| agent_name(context, bearer, id))),
+        sequence(agents.map(|id| agent_name(reader, id))),
         Cell::new(label(&call.disposition, language)),
         text(call.summary.outcome.as_deref()),
         duration(call.wait_ms),
@@ -277,13 +260,11 @@ fn sequence(names: impl Iterator<Item = String>) -> Cell {
 }
 
 /// The name of an agent in the bearer's scope, else the id.
-fn agent_name(context: &NodeContext, bearer: &Bearer, id: String) -> String {
-    let state = context.state.read();
-    let site = state
-        .sites
-        .values()
-        .next()
-        .filter(|_| bearer.scope.sees(&state, Thing::Agent(&id)));
-    site.and_then(|row| view::acd::agent_name(&row.site, &AgentId::from(id.as_str())))
+fn agent_name(reader: &Reader, id: String) -> String {
+    let site = reader
+        .site()
+        .ok()
+        .filter(|_| reader.sees(Thing::Agent(&id)));
+    site.and_then(|site| view::acd::agent_name(&site, &AgentId::from(id.as_str())))
         .unwrap_or(id)
 }

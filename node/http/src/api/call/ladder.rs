@@ -3,19 +3,22 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
-use strowger_api::{self as api, CallSound, LadderStep};
+use axum::extract::Path;
+use strowger_api as api;
+use strowger_api::{CallSound, LadderStep};
 use strowger_cluster::Liveness;
 use strowger_core::acd::explanation::Explanation;
 use strowger_core::call::LegRow;
-use strowger_core::call::cdr::CdrRow;
 use strowger_core::ids::{CallId, NodeId};
 use strowger_core::operations::event::{EventRow, event_key};
 use strowger_core::ports::{NodeNumber, RowsRead, Table};
+use strowger_core::scan::scan_all;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_platform::peer::{self, PeerRequest, SipMessages};
+use strowger_service::call::cdr_search;
 use strowger_service::error::Refused;
+use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, view};
 use strowger_sip::ladder::{Carried, thread_of};
 use tokio::task::JoinSet;
@@ -44,8 +47,7 @@ fn known(context: &NodeContext, rows: &dyn RowsRead, call: CallId) -> Option<Kno
         });
     }
     drop(state);
-    let key = rows.get(Table::CdrByCall, &call.0.to_be_bytes())?;
-    let row: CdrRow = decode_row(&rows.get(Table::Cdr, &key)?)?;
+    let (key, row) = cdr_search::of_call(rows, call)?;
     Some(Known {
         sound: view::call::cdr(&key, &row).sound,
         until: row.ended_at,
@@ -54,7 +56,7 @@ fn known(context: &NodeContext, rows: &dyn RowsRead, call: CallId) -> Option<Kno
 }
 
 pub async fn ladder(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Path(id): Path<String>,
 ) -> Result<Json<api::Ladder>, Refused> {
     let missing = || Refused::not_found(format!("call {id}"));
@@ -164,36 +166,23 @@ fn decided(at: TimeMs, kind: &str, what: String) -> Timed {
 /// The events of a call. They begin with the commit that made it.
 fn events(rows: &dyn RowsRead, call: CallId, until: TimeMs) -> Vec<Timed> {
     let name = call.to_string();
-    let mut key = event_key(call.index(), 0).to_vec();
-    // The first one itself is wanted too.
+    let key = event_key(call.index(), 0).to_vec();
     let first = rows.get(Table::Event, &key).map(|row| (key.clone(), row));
-    let mut page: Vec<_> = first.into_iter().collect();
-    let mut found = Vec::new();
-    let mut left = limits::LADDER_EVENTS_READ;
-    loop {
-        for (at, value) in std::mem::take(&mut page) {
-            left = left.saturating_sub(1);
-            let row = decode_row::<EventRow>(&value);
-            if row.as_ref().is_some_and(|row| row.at > until) {
-                return found;
-            }
-            let meant = row.filter(|row| row.entity == name);
-            let time = meant.as_ref().map(|row| row.at).unwrap_or_default();
-            if let Some(event) = meant.and_then(|row| view::operations::event(&at, row)) {
-                let (place, mut step) = decided(time, "event", event.kind);
-                step.fields = event.fields;
-                found.push((place, step));
-            }
-            key = at;
-        }
-        if left == 0 {
-            return found;
-        }
-        page = rows.scan(Table::Event, &[], Some(&key), limits::PAGE_MAX);
-        if page.is_empty() {
-            return found;
-        }
-    }
+    let later = scan_all(rows, Table::Event, Vec::new(), Some(key));
+    first
+        .into_iter()
+        .chain(later)
+        .take(limits::LADDER_EVENTS_READ)
+        .filter_map(|(key, value)| Some((key, decode_row::<EventRow>(&value)?)))
+        .take_while(|(_, row)| row.at <= until)
+        .filter(|(_, row)| row.entity == name)
+        .filter_map(|(key, row)| {
+            let (at, event) = (row.at, view::operations::event(&key, row)?);
+            let (place, mut step) = decided(at, "event", event.kind);
+            step.fields = event.fields;
+            Some((place, step))
+        })
+        .collect()
 }
 
 /// Why agents were chosen.

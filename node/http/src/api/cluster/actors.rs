@@ -1,11 +1,10 @@
 //! The actors of all nodes: the list, and fault injection.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use futures_util::future::join_all;
 use strowger_actors::placement::ActorId;
 use strowger_api as api;
@@ -15,11 +14,12 @@ use strowger_platform::peer::ActorRequest;
 use strowger_service::NodeContext;
 use strowger_service::commit::note;
 use strowger_service::error::Refused;
+use strowger_service::reader::Unscoped;
 
 /// A slower node is shown as unknown.
 const TIMEOUT: Duration = Duration::from_millis(800);
 
-pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<api::Actor>> {
+pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Actor>> {
     let nodes: Vec<NodeId> = context
         .state
         .read()
@@ -68,7 +68,7 @@ pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<api::Acto
 }
 
 pub async fn crash(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Path((kind, name)): Path<(String, String)>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let found = placement(&context)

@@ -1,11 +1,10 @@
 //! Cluster status, nodes and membership changes.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
 use strowger_api::ops::Invite;
 use strowger_cluster::{Liveness, MemberError};
@@ -16,18 +15,16 @@ use strowger_platform::fault::{Fault, code};
 use strowger_platform::peer::{self, PeerRequest, PeerStatus};
 use strowger_service::commit::note;
 use strowger_service::error::{Body, Refused};
+use strowger_service::named::{One, one};
+use strowger_service::reader::{Bypass, Unscoped};
 use strowger_service::security::principal::scope;
+use strowger_service::view::recording::has_lost_sound;
 use strowger_service::{NodeContext, view};
 use tokio::task::JoinSet;
 
-use crate::api::named::one;
-use crate::api::voicemail::has_lost_sound;
 use crate::limits;
 
-type Shared = State<Arc<NodeContext>>;
-type One<T> = Result<Json<T>, Refused>;
-
-pub async fn cluster(State(context): Shared) -> Json<api::Cluster> {
+pub async fn cluster(Bypass(context): Bypass) -> Json<api::Cluster> {
     let id = context.cluster.cluster_id().to_string();
     let figures = context.cluster.figures();
     let members = context.cluster.members();
@@ -52,11 +49,11 @@ pub async fn cluster(State(context): Shared) -> Json<api::Cluster> {
     Json(cluster)
 }
 
-pub async fn nodes(State(context): Shared) -> Json<Vec<api::Node>> {
+pub async fn nodes(Bypass(context): Bypass) -> Json<Vec<api::Node>> {
     Json(all_nodes(&context).await)
 }
 
-pub async fn node(State(context): Shared, Path(id): Path<String>) -> One<api::Node> {
+pub async fn node(Bypass(context): Bypass, Path(id): Path<String>) -> One<api::Node> {
     // A number alone is also a name of a node.
     let wanted = id.parse::<NodeId>().map(|node| node.to_string());
     let wanted = wanted.unwrap_or(id);
@@ -123,7 +120,7 @@ pub(crate) async fn remove(context: &NodeContext, node: NodeId) -> Result<(), Re
 }
 
 pub async fn invite(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Body(wish): Body<Invite>,
 ) -> Result<Json<api::Invitation>, Refused> {
     context.majority().await?;

@@ -2,54 +2,55 @@
 
 use axum::Json;
 use axum::body::{Body, to_bytes};
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api as api;
 use strowger_api::ops::AttachmentQuery;
-use strowger_core::conversation::read;
+use strowger_core::conversation::{AttachmentRow, ConversationRow};
 use strowger_core::ids::InteractionId;
 use strowger_core::limits::ATTACHMENT_BYTES;
-use strowger_service::crm::customers::{filled, reading};
+use strowger_service::crm::customers::filled;
 use strowger_service::error::Refused;
-use strowger_service::security::principal::Bearer;
-use strowger_service::{NodeContext, conversation, view};
+use strowger_service::reader::Reader;
+use strowger_service::{conversation, view};
 use tokio::sync::Semaphore;
-
-use super::{Shared, acting_agent, visible};
 
 const BINARY: &str = "application/octet-stream";
 /// Each upload holds its file in memory. Further ones wait.
 static UPLOADS: Semaphore = Semaphore::const_new(4);
 
 pub async fn upload(
-    State(context): Shared,
+    reader: Reader,
     Query(file): Query<AttachmentQuery>,
     body: Body,
 ) -> Result<Json<api::MessageAttachment>, Refused> {
-    store(&context, None, file, body).await
+    store(&reader, None, file, body).await
 }
 
 pub async fn attach(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
     Query(file): Query<AttachmentQuery>,
     body: Body,
 ) -> Result<Json<api::MessageAttachment>, Refused> {
-    let (row, bearer) = (visible(&context, &id).await?, Bearer::present()?);
-    if acting_agent(&bearer).is_some_and(|agent| row.holder() != Some(&agent)) {
-        return Err(context.forbid(&bearer, &format!("is not handling {id}")));
+    let row = reader.find::<ConversationRow>(&id)?;
+    if reader
+        .agent()
+        .is_some_and(|agent| row.holder() != Some(&agent))
+    {
+        return Err(reader.forbid(&format!("is not handling {id}")));
     }
-    store(&context, Some(row.id), file, body).await
+    store(&reader, Some(row.id), file, body).await
 }
 
 async fn store(
-    context: &NodeContext,
+    reader: &Reader,
     id: Option<InteractionId>,
     file: AttachmentQuery,
     body: Body,
 ) -> Result<Json<api::MessageAttachment>, Refused> {
-    context.count_change(&Bearer::present()?)?;
+    reader.count_change()?;
     let media_type = filled(file.media_type).unwrap_or_else(|| BINARY.to_owned());
     if file.name.is_empty()
         || file.name.contains(char::is_control)
@@ -68,27 +69,20 @@ async fn store(
             ATTACHMENT_BYTES >> 20
         ))
     })?;
-    let stored = conversation::upload(context, id, &file.name, &media_type, &bytes).await?;
+    let stored = reader.upload(id, &file.name, &media_type, &bytes).await?;
     Ok(Json(view::conversation::attachment(&stored)))
 }
 
 pub async fn download(
-    State(context): Shared,
+    reader: Reader,
     Path((id, attachment)): Path<(String, String)>,
 ) -> Result<Response, Refused> {
-    let (id, missing) = (
-        visible(&context, &id).await?.id,
-        Refused::not_found(format!("attachment {attachment}")),
-    );
-    let found = reading(&context, move |rows| {
-        read::attachment(rows, attachment.parse().ok()?)
-    })
-    .await?;
-    let file = found
-        .filter(|found| found.conversation == Some(id))
-        .ok_or(missing)?
-        .file;
-    let bytes = conversation::download(&context, file.id).await?;
+    let id = reader.find::<ConversationRow>(&id)?.id;
+    let row = reader.find::<AttachmentRow>(&attachment)?;
+    if row.conversation != Some(id) {
+        return Err(Refused::not_found(format!("attachment {attachment}")));
+    }
+    let (bytes, file) = (reader.download(&row).await?, row.file);
     // RFC 8187.
     let escape = |byte: u8| match byte.is_ascii_alphanumeric() || b".-_".contains(&byte) {
         true => char::from(byte).to_string(),

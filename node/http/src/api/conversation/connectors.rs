@@ -1,9 +1,9 @@
 //! The inbound routes of the connector API. A bridge authenticates with its account's secret, which grants nothing else.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-use axum::extract::{DefaultBodyLimit, FromRequest, Path, Request, State};
+use axum::extract::{DefaultBodyLimit, FromRequest, Path, Request};
 use axum::http::{StatusCode, header};
 use axum::routing::post;
 use axum::{Json, Router, middleware};
@@ -21,6 +21,7 @@ use strowger_platform::rate_limit::Buckets;
 use strowger_platform::secrets::{is_secret, secret_hash};
 use strowger_service::NodeContext;
 use strowger_service::error::{self, Refused};
+use strowger_service::reader::{ApiState, Bypass};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::api::listen::Proven;
@@ -34,7 +35,7 @@ static RATES: LazyLock<Mutex<Buckets<AccountId>>> = LazyLock::new(|| {
     ))
 });
 
-pub(crate) fn public_routes() -> Router<Arc<NodeContext>> {
+pub(crate) fn public_routes() -> Router<ApiState> {
     Router::new()
         .route("/connectors/{name}/messages", post(message))
         .route("/connectors/{name}/receipts", post(receipt))
@@ -43,7 +44,7 @@ pub(crate) fn public_routes() -> Router<Arc<NodeContext>> {
 }
 
 async fn message(
-    State(context): State<Arc<NodeContext>>,
+    Bypass(context): Bypass,
     Path(name): Path<String>,
     request: Request,
 ) -> Result<Json<serde_json::Value>, Refused> {
@@ -53,7 +54,7 @@ async fn message(
 }
 
 async fn receipt(
-    State(context): State<Arc<NodeContext>>,
+    Bypass(context): Bypass,
     Path(name): Path<String>,
     request: Request,
 ) -> Result<StatusCode, Refused> {
@@ -70,13 +71,7 @@ fn admit(
     request: &Request,
 ) -> Result<(AccountId, SemaphorePermit<'static>), Fault> {
     let account = AccountId::new(Medium::Connector, name);
-    let site = context
-        .state
-        .read()
-        .sites
-        .values()
-        .next()
-        .map(|row| row.site.clone());
+    let site = context.site().ok();
     let expected = site.and_then(|site| secret(context, &site, &account).ok());
     let presented = request
         .headers()

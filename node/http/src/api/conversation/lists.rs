@@ -1,31 +1,18 @@
 //! Lists of conversations: the search, an agent's inbox, and messages that need attention.
 
-use std::cmp::Reverse;
-use std::time::Duration;
-
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::{ConversationQuery, InboxQuery, ProblemQuery};
-use strowger_core::conversation::{ConversationRow, Medium, Topic, read};
-use strowger_core::crm::merge::present_id;
-use strowger_core::ids::{AgentId, InteractionId};
-use strowger_platform::fault::{Fault, code};
-use strowger_service::NodeContext;
-use strowger_service::crm::customers::{desk, page_limit, reading};
+use strowger_core::conversation::{ConversationRow, Medium};
+use strowger_core::ids::InteractionId;
+use strowger_service::crm::customers::page_limit;
 use strowger_service::error::Refused;
-use strowger_service::security::principal::Bearer;
-use tokio::time::{Instant, timeout_at};
-
-use super::{Shared, mask_addresses, masked};
+use strowger_service::reader::Reader;
 
 const STATES: [&str; 7] = [
     "open", "closed", "all", "deferred", "waiting", "offered", "active",
 ];
-/// The longest long poll or search, below the request timeout.
-const TIMEOUT: Duration = Duration::from_secs(20);
-/// Rows read at once.
-const PAGE: usize = 256;
 
 fn matches_filter(query: &ConversationQuery, row: &ConversationRow) -> bool {
     query
@@ -88,172 +75,51 @@ fn check_filter(query: &ConversationQuery) -> Result<InteractionId, Refused> {
 }
 
 pub async fn list(
-    State(context): Shared,
+    reader: Reader,
     Query(mut filter): Query<ConversationQuery>,
 ) -> Result<Json<Vec<api::Conversation>>, Refused> {
-    let (bearer, mut before, limit) = (
-        Bearer::present()?,
-        check_filter(&filter)?,
-        page_limit(filter.limit),
-    );
-    if filter.address.is_some() && !bearer.mask.is_open()
-        || filter.customer.is_some() && bearer.mask.hides_content()
+    let (before, limit) = (check_filter(&filter)?, page_limit(filter.limit));
+    if filter.address.is_some() && !reader.mask.is_open()
+        || filter.customer.is_some() && reader.mask.hides_content()
     {
-        return Err(context.forbid(&bearer, "may not search by a masked field"));
+        return Err(reader.forbid("may not search by a masked field"));
     }
-    if let Some(id) = filter.customer.take() {
-        let tenant = desk(&context)?.0;
-        filter.customer = Some(
-            reading(&context, move |rows| {
-                present_id(rows, &tenant, id.into()).to_string()
-            })
-            .await?,
-        );
-    }
-    let is_wanted =
-        |row: &ConversationRow| matches_filter(&filter, row) && bearer.scope.sees_conversation(row);
-    let mut found: Vec<ConversationRow> = {
-        let state = context.state.read();
-        state
-            .conversations
-            .range(..before)
-            .rev()
-            .map(|(_, row)| row)
-            .filter(|row| is_wanted(row))
-            .take(limit)
-            .cloned()
-            .collect()
-    };
-    let (enough, deadline) = (found.len() + limit, Instant::now() + TIMEOUT);
-    while matches!(filter.state.as_deref(), Some("closed" | "all")) && found.len() < enough {
-        if Instant::now() > deadline {
-            let next = format!("lower `limit`, or search older conversations with before={before}");
-            return Err(Refused(Fault::new(
-                code::BUSY,
-                "the search timed out",
-                next,
-            )));
-        }
-        let mut page = reading(&context, move |rows| {
-            read::closed_before(rows, before, PAGE)
-        })
-        .await?;
-        let Some(last) = page.last() else { break };
-        before = last.id;
-        page.retain(is_wanted);
-        found.append(&mut page);
-    }
-    found.sort_by_key(|row| Reverse((row.id, row.revision)));
-    found.dedup_by_key(|row| row.id);
-    Ok(Json(
-        found
-            .iter()
-            .take(limit)
-            .map(|row| masked(&context, &bearer, row))
-            .collect(),
-    ))
+    filter.customer = filter
+        .customer
+        .map(|id| reader.follow_merges(&id).to_string());
+    let with_closed = matches!(filter.state.as_deref(), Some("closed" | "all"));
+    let found = reader.conversations(before, limit, with_closed, |row| {
+        matches_filter(&filter, row)
+    });
+    found.await.map(Json)
 }
 
 pub async fn inbox(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
     Query(poll): Query<InboxQuery>,
 ) -> Result<Json<api::AgentInbox>, Refused> {
-    let (bearer, id, deadline) = (
-        Bearer::present()?,
-        AgentId::from(id),
-        Instant::now() + TIMEOUT,
-    );
-    let mut changes = context.conversations.subscribe(Topic::Inbox(id.clone()));
-    loop {
-        let inbox = read_inbox(&context, &bearer, &id).await?;
-        if poll.after.as_ref() != Some(&inbox.version) {
-            return Ok(Json(inbox));
-        }
-        let changed = context
-            .stop
-            .run_until_cancelled(timeout_at(deadline, changes.changed()))
-            .await;
-        if !matches!(changed, Some(Ok(()))) || context.valid_for(bearer.author).is_none() {
-            return Ok(Json(inbox));
-        }
-    }
-}
-
-async fn read_inbox(
-    context: &NodeContext,
-    bearer: &Bearer,
-    id: &AgentId,
-) -> Result<api::AgentInbox, Refused> {
-    let (tenant, site) = desk(context)?;
-    let (agent, mut rows, index) = {
-        let state = context.state.read();
-        let agent = state.agents.get(&(tenant, id.clone())).cloned();
-        let ids = agent.iter().flat_map(|agent| agent.inbox.slots.keys());
-        let rows: Vec<ConversationRow> = ids
-            .filter_map(|id| state.conversations.get(id))
-            .cloned()
-            .collect();
-        (agent, rows, state.meta.index)
-    };
-    let (agent, spec) = agent
-        .zip(site.agents.get(id))
-        .ok_or_else(|| Refused::not_found(format!("agent {id}")))?;
-    // The state in memory is ahead of the stored messages, which the desktop fetches next.
-    strowger_service::conversation::readable(context, index).await;
-    rows.retain(|row| bearer.scope.sees_conversation(row));
-    let accounts = site.accounts.iter().filter(|(_, account)| {
-        agent
-            .queues(Some(spec))
-            .any(|queue| *queue == account.queue)
-    });
-    let revisions: Vec<(u64, u64)> = rows.iter().map(|row| (row.id.0, row.revision)).collect();
-    let version = blake3::hash(&strowger_core::encoding::encode(&(
-        revisions,
-        agent.inbox.away,
-    )));
-    Ok(api::AgentInbox {
-        version: format!("v_{:.16}", version.to_hex().as_str()),
-        away: agent.inbox.away,
-        capacity: Medium::ALL
-            .map(|medium| (medium.as_str().to_owned(), spec.capacity_for(medium) as u64))
-            .into(),
-        accounts: accounts.map(|(id, _)| id.to_string()).collect(),
-        interactions: rows
-            .iter()
-            .map(|row| masked(context, bearer, row))
-            .collect(),
-    })
+    reader.inbox(id.into(), poll.after).await.map(Json)
 }
 
 pub async fn problems(
-    State(context): Shared,
+    reader: Reader,
     Query(query): Query<ProblemQuery>,
 ) -> Result<Json<Vec<api::MessageProblem>>, Refused> {
-    let (bearer, limit, shared) = (Bearer::present()?, page_limit(query.limit), context.clone());
-    let found = reading(&context, move |rows| {
-        let pages = std::iter::successors(Some(read::problems(rows, None, PAGE)), |page| {
-            Some(read::problems(rows, Some(*page.last()?), PAGE))
-        });
-        let found = pages.flatten().filter_map(|id| {
-            let row = read::conversation(rows, id.conversation)
-                .filter(|row| bearer.scope.sees_conversation(row))?;
-            let (one, message) = (masked(&shared, &bearer, &row), read::message(rows, id)?);
-            let error = match bearer.mask.is_open() {
-                true => message.error,
-                false => message.error.as_deref().map(mask_addresses),
-            };
+    let found = reader.blocking(move |reader| {
+        let found = reader.undelivered_messages().filter_map(|message| {
+            let one = reader.conversation(&reader.row(message.id.conversation)?);
             Some(api::MessageProblem {
                 interaction: one.id,
-                seq: id.seq,
+                seq: message.id.seq,
                 at: message.at.rfc3339(),
                 account: one.account,
                 address: one.address,
                 status: message.status.as_str().to_owned(),
-                error,
+                error: message.error,
             })
         });
-        found.take(limit).collect::<Vec<_>>()
+        found.take(page_limit(query.limit)).collect::<Vec<_>>()
     });
     Ok(Json(found.await?))
 }

@@ -1,22 +1,20 @@
 //! The callback routes of SMS gateways. They authenticate with the account's password instead of a bearer token.
 
-use std::sync::Arc;
-
 use axum::Router;
 use axum::body::Bytes;
-use axum::extract::{DefaultBodyLimit, Path, State};
+use axum::extract::{DefaultBodyLimit, Path};
 use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use strowger_channels::sms::callback::Callback;
 use strowger_core::site::SmsProtocol;
-use strowger_service::NodeContext;
 use strowger_service::error::{self, Refused};
+use strowger_service::reader::{ApiState, Bypass};
 
 /// A percent-encoded text of 5,000 Chinese characters fits.
 const BODY_BYTES: usize = 64 << 10;
 
-pub(crate) fn public_routes() -> Router<Arc<NodeContext>> {
+pub(crate) fn public_routes() -> Router<ApiState> {
     Router::new()
         .route("/sms/{account}/inbound", get(callback).post(callback))
         .route("/sms/{account}/receipt", get(callback).post(callback))
@@ -26,7 +24,7 @@ pub(crate) fn public_routes() -> Router<Arc<NodeContext>> {
 }
 
 async fn callback(
-    State(context): State<Arc<NodeContext>>,
+    Bypass(context): Bypass,
     Path(account): Path<String>,
     uri: Uri,
     headers: HeaderMap,

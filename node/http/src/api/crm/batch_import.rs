@@ -122,7 +122,7 @@ pub(crate) async fn take(
         read,
     } = upload;
     check_limits(&portion)?;
-    let zone = strowger_statistics::zone_of(&context.state.read(), &tenant);
+    let zone = context.zone();
     let today = strowger_statistics::written(context.now(), &zone, "%Y-%m-%d");
     let _turn = context
         .imports
@@ -142,7 +142,7 @@ pub(crate) async fn take(
         )
     });
     let (mut opt_outs, doubts, rejects, mut left) = read.await?;
-    if !context.state.read().has_level(3) {
+    if !context.has_level(3) {
         // First, so that no campaign can pick these customers up.
         let numbers: Vec<E164> = opt_outs.drain(..).flatten().collect();
         for change in do_not_call::changes(&numbers, do_not_call::FLAGGED) {

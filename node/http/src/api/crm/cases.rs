@@ -6,43 +6,34 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::{CaseCountQuery, CaseQuery, VersionQuery};
 use strowger_core::crm::case::{
     CaseChange, CaseEdit, CaseList, CaseOwner, CaseState, CountBy, NOBODY, NewCase, PLACE_BYTES,
-    Search, StepTo, Term, count_cases, find_cases, read_case,
+    Search, StepTo, Term,
 };
 use strowger_core::crm::{Case, CaseSpec, HistoryOf};
 use strowger_core::ids::{AgentId, CallId, CaseId, ClientName, CustomerId, KindName};
 use strowger_core::limits::DAY_MS;
-use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
-use strowger_core::state::command::{CrmChange, Reply};
+use strowger_core::state::command::CrmChange;
 use strowger_core::time::TimeMs;
 use strowger_dialplan::phone;
 use strowger_platform::masking::Mask;
-use strowger_service::commit::{stored, unexpected};
-use strowger_service::crm::customers::{
-    bad, client_named, desk, filled, page_limit, propose, reading,
-};
+use strowger_service::crm::customers::{bad, client_named, filled, page_limit};
 use strowger_service::crm::fields;
 use strowger_service::desktop::notes;
 use strowger_service::error::{Body, Refused};
-use strowger_service::security::access_scope::{
-    AccessScope, CaseSight, Thing, customer_at_hand, customers_in_inbox,
-};
-use strowger_service::security::principal::Bearer;
-use strowger_service::{NodeContext, filters, view};
+use strowger_service::reader::{Reader, Unscoped};
+use strowger_service::security::access_scope::{AccessScope, CaseSight};
+use strowger_service::view;
 use strowger_statistics::Of;
 
 use super::records;
 use crate::api::call::cdrs::moment;
-use crate::api::desktop::session;
 use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 
 /// Days that are counted unless a request says otherwise.
 const COUNTED_DAYS: u64 = 30;
@@ -57,12 +48,11 @@ struct Filter {
     customer: Option<CustomerId>,
     client: Option<ClientName>,
     is_overdue: bool,
-    scope: CaseSight,
 }
 
 impl Filter {
     /// The lists that have all that is wanted, and as little else as can be.
-    fn lists(&self) -> Vec<CaseList> {
+    fn lists(&self, scope: &CaseSight) -> Vec<CaseList> {
         let customer = self.customer.clone().map(CaseList::Customer);
         let client = self.client.clone().map(CaseList::Client);
         let kind = self.kind.clone().map(CaseList::Kind);
@@ -71,7 +61,7 @@ impl Filter {
             (None, Some(owners)) => owners.iter().cloned().map(CaseList::Owner).collect(),
             (None, None) => match client.or(kind) {
                 Some(list) => vec![list],
-                None => self.scope.lists(),
+                None => scope.lists(),
             },
         }
     }
@@ -88,13 +78,8 @@ impl Filter {
             self.client.is_some() && self.client != content.client,
             self.is_overdue && !case.is_overdue(),
         ];
-        !is_other.contains(&true) && self.scope.sees(case)
+        !is_other.contains(&true)
     }
-}
-
-/// The cases that the bearer of the present request sees.
-fn seen(context: &NodeContext, bearer: &Bearer) -> CaseSight {
-    bearer.scope.of_cases(&context.state.read())
 }
 
 fn missing(id: impl std::fmt::Display) -> Refused {
@@ -118,14 +103,12 @@ fn owner_named(site: &Site, text: &str) -> Result<CaseOwner, String> {
 }
 
 /// The filters that a request means.
-async fn filter(context: &NodeContext, wanted: &CaseQuery) -> Result<Filter, Refused> {
-    let (_, site) = desk(context)?;
-    let bearer = Bearer::present()?;
+async fn filter(reader: &Reader, wanted: &CaseQuery) -> Result<Filter, Refused> {
+    let site = reader.site()?;
     let mut filter = Filter {
-        scope: seen(context, &bearer),
         is_overdue: wanted.overdue.unwrap_or(false),
-        customer: filters::customer(context, wanted.customer.as_deref()).await?,
-        client: context
+        customer: reader.named_customer(wanted.customer.as_deref()).await?,
+        client: reader
             .named(Of::Client, wanted.client.as_deref())?
             .map(ClientName::from),
         kind: wanted.kind.as_deref().map(KindName::from),
@@ -153,7 +136,7 @@ async fn filter(context: &NodeContext, wanted: &CaseQuery) -> Result<Filter, Ref
             }
         }
     }
-    filter.owners = match (wanted.mine, wanted.owner.as_deref(), &bearer.scope) {
+    filter.owners = match (wanted.mine, wanted.owner.as_deref(), &reader.scope) {
         (Some(true), _, AccessScope::Agent(own, _)) => {
             let owners = site.owners_of(own).into_iter().map(Some);
             Some(owners.collect())
@@ -166,7 +149,7 @@ async fn filter(context: &NodeContext, wanted: &CaseQuery) -> Result<Filter, Ref
         (_, Some(word), _) => Some(vec![Some(match owner_named(&site, word) {
             Ok(owner) => owner,
             Err(_) => {
-                let agent = context.named(Of::Agent, Some(word))?;
+                let agent = reader.named(Of::Agent, Some(word))?;
                 CaseOwner::Agent(AgentId::from(agent.unwrap_or_default()))
             }
         })]),
@@ -176,71 +159,53 @@ async fn filter(context: &NodeContext, wanted: &CaseQuery) -> Result<Filter, Ref
 }
 
 pub async fn list(
-    State(context): Shared,
+    reader: Reader,
     Query(wanted): Query<CaseQuery>,
 ) -> Result<Json<api::CasePage>, Refused> {
-    let (tenant, site) = desk(&context)?;
-    let bearer = Bearer::present()?;
-    let filter = filter(&context, &wanted).await?;
+    let site = reader.site()?;
+    let filter = filter(&reader, &wanted).await?;
     let after = filled(wanted.after).map(|after| {
         let place = hex::decode(&after).ok();
         let place = place.filter(|place| place.len() == PLACE_BYTES);
         place.ok_or_else(|| bad(format!("invalid case list cursor \"{after}\"")))
     });
     let search = Search {
-        lists: filter.lists(),
+        lists: filter.lists(reader.case_scope()),
         is_over: filter.is_over,
         after: after.transpose()?,
         most: page_limit(wanted.limit),
         look_at: limits::CASES_READ,
     };
-    let page = reading(&context, move |rows| {
-        let found = find_cases(rows, &tenant, &search, |case| filter.fits(case));
-        let cases = found.cases.iter();
-        let cases = cases.map(|one| told(&bearer, view::crm::listed_case(rows, &site, one)));
-        api::CasePage {
-            cases: cases.collect(),
-            next: found.next.map(hex::encode),
-        }
-    });
+    let page =
+        reader.blocking(move |reader| reader.cases(&site, &search, |case| filter.fits(case)));
     page.await.map(Json)
 }
 
-pub async fn kinds(State(context): Shared) -> Result<Json<Vec<api::CaseKind>>, Refused> {
-    let (_, site) = desk(&context)?;
+pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::CaseKind>>, Refused> {
+    let site = reader.site()?;
     Ok(Json(view::crm::case_kinds(&site)))
 }
 
 pub async fn count(
-    State(context): Shared,
+    reader: Reader,
     Query(counted): Query<CaseCountQuery>,
 ) -> Result<Json<api::CaseCounts>, Refused> {
-    let (tenant, site) = desk(&context)?;
-    let bearer = Bearer::present()?;
     let word = counted.by.as_deref().unwrap_or(CountBy::Kind.as_str());
     let by = CountBy::named(word);
     // A client company does not know the agents of others.
-    let by = by.filter(|by| *by != CountBy::Owner || !bearer.scope.is_clients());
+    let by = by.filter(|by| *by != CountBy::Owner || !reader.scope.is_clients());
     let by = by.ok_or_else(|| {
         let what = format!("cannot group cases by \"{word}\"");
         let all = CountBy::ALL.map(CountBy::as_str).join(", ");
         Refused::bad_request(what, &format!("use one of {all}"))
     })?;
-    let zone = strowger_statistics::zone_of(&context.state.read(), &tenant);
-    let to = moment(counted.to.as_deref(), &zone)?.unwrap_or_else(|| context.now().plus(1));
+    let zone = reader.zone();
+    let to = moment(counted.to.as_deref(), &zone)?.unwrap_or_else(|| reader.now().plus(1));
     let from = moment(counted.from.as_deref(), &zone)?;
     let from = from.unwrap_or_else(|| to.before(COUNTED_DAYS * DAY_MS));
-    let scope = seen(&context, &bearer);
-    let rows = reading(&context, move |rows| {
-        let sees = |case: &Case| scope.sees(case);
-        let counts = count_cases(rows, &site, by, (from, to), limits::CASES_COUNTED, sees)?;
-        Some(view::crm::case_counts(rows, &site, by, counts))
-    });
-    let rows = rows.await?.ok_or_else(|| {
-        let most = limits::CASES_COUNTED;
-        let what = format!("more than {most} cases in this period");
-        Refused::bad_request(what, "choose a shorter period")
-    })?;
+    let rows = reader
+        .blocking(move |reader| reader.case_counts(by, (from, to)))
+        .await??;
     Ok(Json(api::CaseCounts {
         by: by.as_str().to_owned(),
         from_at: from.rfc3339(),
@@ -249,50 +214,12 @@ pub async fn count(
     }))
 }
 
-/// A case that the bearer of the present request sees.
-pub(crate) async fn read(context: &NodeContext, id: &str) -> Result<Case, Refused> {
-    let (tenant, _) = desk(context)?;
-    let case = case_named(id)?;
-    let scope = seen(context, &Bearer::present()?);
-    let found = reading(context, move |rows| read_case(rows, &tenant, case)).await?;
-    let found = found.filter(|found| scope.sees(found));
-    found.ok_or_else(|| missing(id))
-}
-
-/// A case as its reader may see it. Name and main number come from the card of the customer, which a client company
-/// does not see: the customer may call others too.
-fn told(reader: &Bearer, mut case: api::Case) -> api::Case {
-    if reader.scope.is_clients() {
-        case.name = None;
-        case.call_back_to.clone_from(&case.number);
-    }
-    reader.mask.case(case)
-}
-
-async fn shown(context: &NodeContext, case: Case) -> Result<Json<api::Case>, Refused> {
-    let (_, site) = desk(context)?;
-    let reader = Bearer::present()?;
-    let possible = view::crm::call_possible(&context.state.read(), &site, &case);
-    let shown = reading(context, move |rows| {
-        let shown = api::Case {
-            call_possible_at: possible.map(TimeMs::rfc3339),
-            ..view::crm::case(rows, &site, &case)
-        };
-        told(&reader, shown)
-    });
-    shown.await.map(Json)
-}
-
-pub async fn show(
-    State(context): Shared,
-    Path(id): Path<String>,
-) -> Result<Json<api::Case>, Refused> {
-    let case = read(&context, &id).await?;
-    shown(&context, case).await
+pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Case>, Refused> {
+    reader.case(reader.find(&id)?).await.map(Json)
 }
 
 pub async fn history(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Query(past): Query<VersionQuery>,
 ) -> Result<Json<Vec<api::PastVersion>>, Refused> {
@@ -311,18 +238,15 @@ struct Desk {
 }
 
 impl Desk {
-    fn of(context: &NodeContext, bearer: &Bearer) -> Result<Self, Refused> {
-        let (_, site) = desk(context)?;
+    fn of(reader: &Reader) -> Result<Self, Refused> {
+        let site = reader.site()?;
         let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-        let agent = match &bearer.scope {
-            AccessScope::Agent(own, _) => Some(own.clone()),
-            AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) => None,
-        };
+        let agent = reader.agent();
         Ok(Self {
             site,
             zone,
-            now: context.now(),
-            mask: bearer.mask.clone(),
+            now: reader.now(),
+            mask: reader.mask.clone(),
             agent,
         })
     }
@@ -382,7 +306,7 @@ impl Desk {
     }
 
     /// A new case as somebody wishes it.
-    fn open(&self, rows: &dyn RowsRead, wish: api::CaseWish) -> Result<NewCase, String> {
+    fn open(&self, reader: &Reader, wish: api::CaseWish) -> Result<NewCase, String> {
         let site = &self.site;
         let kind = filled(wish.kind).ok_or("missing case type (`kind`), such as complaint")?;
         let kind = KindName::from(kind);
@@ -401,7 +325,7 @@ impl Desk {
         let mut fields = self.fields(&kind, &none, wish.fields)?;
         fields.retain(|_, text| !text.is_empty());
         let customer = filled(wish.customer);
-        let customer = customer.map(|text| records::owner(rows, site, &text));
+        let customer = customer.map(|text| reader.resolve_customer(site, &text));
         let number = filled(wish.number).map(|text| phone::parse(&site.numbering, &text));
         let owner = filled(wish.owner).map(|text| owner_named(site, &text));
         Ok(NewCase {
@@ -436,7 +360,7 @@ impl Desk {
     /// Changes of a case as somebody wishes them.
     fn edit(
         &self,
-        rows: &dyn RowsRead,
+        reader: &Reader,
         before: &Case,
         wish: api::CaseWish,
     ) -> Result<CaseEdit, String> {
@@ -454,7 +378,7 @@ impl Desk {
             title => StepTo::Named(title.to_owned()),
         });
         let customer = filled(wish.customer);
-        let customer = customer.map(|text| records::owner(rows, site, &text));
+        let customer = customer.map(|text| reader.resolve_customer(site, &text));
         let owner = filled(wish.owner).map(|text| owner_named(site, &text));
         let call_back = match wish.call_back {
             // It is made, or not promised any more.
@@ -486,68 +410,35 @@ fn call_of(text: Option<String>) -> Result<Option<CallId>, String> {
 
 /// Refuses somebody who would name a customer or a call that the own token does not show: the case would tell more of
 /// them.
-async fn permit(context: &NodeContext, wish: &api::CaseWish) -> Result<(), Refused> {
-    let bearer = Bearer::present()?;
+fn permit(reader: &Reader, wish: &api::CaseWish) -> Result<(), Refused> {
     if let Some(call) = call_of(wish.call.clone()).map_err(bad)? {
-        session::permit_talk(context, call).await?;
+        reader.permit_talk(call)?;
     }
     let Some(customer) = filled(wish.customer.clone()) else {
         return Ok(());
     };
-    let is_seen = {
-        let state = context.state.read();
-        match &bearer.scope {
-            AccessScope::Everything => true,
-            AccessScope::Agent(own, _) => {
-                let at_hand = customer_at_hand(&state, own);
-                at_hand.is_some_and(|(at_hand, _)| at_hand.as_str() == customer)
-                    || bearer.scope.sees(&state, Thing::Customer(&customer))
-            }
-            scope => scope.sees(&state, Thing::Customer(&customer)),
-        }
-    };
-    if is_seen {
+    if reader.may_refer_to(&customer) {
         return Ok(());
     }
     let customer: String = customer.chars().take(40).collect();
-    Err(context.forbid(&bearer, &format!("has no access to customer {customer}")))
+    Err(reader.forbid(&format!("has no access to customer {customer}")))
 }
 
 /// The change that a wish means. `before` is the case that it changes, if it opens none.
 pub(crate) async fn change(
-    context: &NodeContext,
+    reader: &Reader,
     mut wish: api::CaseWish,
     before: Option<Case>,
 ) -> Result<CaseChange, Refused> {
-    permit(context, &wish).await?;
+    permit(reader, &wish)?;
     let note = wish.note.take().map(|note| notes::cleaned(&note));
     wish.note = note.transpose()?;
-    let desk = Desk::of(context, &Bearer::present()?)?;
-    let change = reading(context, move |rows| match &before {
-        Some(before) => desk.edit(rows, before, wish).map(CaseChange::Edit),
-        None => desk.open(rows, wish).map(CaseChange::Open),
+    let desk = Desk::of(reader)?;
+    let change = reader.blocking(move |reader| match &before {
+        Some(before) => desk.edit(reader, before, wish).map(CaseChange::Edit),
+        None => desk.open(reader, wish).map(CaseChange::Open),
     });
     change.await?.map_err(bad)
-}
-
-/// Writes a change and returns the case as stored.
-async fn write(
-    context: &NodeContext,
-    command: Option<String>,
-    change: CaseChange,
-    notes: usize,
-) -> Result<Json<api::Case>, Refused> {
-    let (tenant, _) = desk(context)?;
-    let reply = propose(context, command, CrmChange::Case(Box::new(change))).await?;
-    let Reply::Case { id, version } = reply else {
-        return Err(unexpected(&reply));
-    };
-    let found = stored(context, move |rows| {
-        let found = read_case(rows, &tenant, id);
-        found.filter(|one| one.version >= version && one.notes.len() >= notes)
-    });
-    let found = found.await?.ok_or_else(|| missing(id))?;
-    shown(context, found).await
 }
 
 /// How many notes a case has once a wish is written.
@@ -560,89 +451,50 @@ fn notes_with(before: Option<&Case>, wish: &api::CaseWish) -> usize {
 }
 
 pub async fn create(
-    State(context): Shared,
+    reader: Reader,
     Body(mut wish): Body<api::CaseWish>,
 ) -> Result<Json<api::Case>, Refused> {
-    if let (AccessScope::Agent(agent, _), None, None) =
-        (Bearer::present()?.scope, &wish.client, &wish.call)
-    {
+    if wish.client.is_none() && wish.call.is_none() {
         // A case from a conversation belongs to its client, like one from a call.
-        let mut held = customers_in_inbox(&context.state.read(), &agent);
+        let mut held = reader.inbox_customers();
         held.retain(|(customer, _)| wish.customer.as_deref() == Some(customer.as_str()));
         held.dedup();
         if let [(_, Some(client))] = held.as_slice() {
             wish.client = Some(client.to_string());
         }
     }
-    context.count_change(&Bearer::present()?)?;
+    reader.count_change()?;
     let (command, notes) = (wish.command.clone(), notes_with(None, &wish));
-    let change = change(&context, wish, None).await?;
-    write(&context, command, change, notes).await
+    let change = change(&reader, wish, None).await?;
+    reader.write_case(command, change, notes).await.map(Json)
 }
 
 pub async fn patch(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
     Body(wish): Body<api::CaseWish>,
 ) -> Result<Json<api::Case>, Refused> {
-    context.count_change(&Bearer::present()?)?;
-    let before = read(&context, &id).await?;
+    reader.count_change()?;
+    let before = reader.find(&id)?;
     let (command, notes) = (wish.command.clone(), notes_with(Some(&before), &wish));
-    let change = change(&context, wish, Some(before)).await?;
-    write(&context, command, change, notes).await
+    let change = change(&reader, wish, Some(before)).await?;
+    reader.write_case(command, change, notes).await.map(Json)
 }
 
 pub async fn remove(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let case = case_named(&id)?;
-    propose(&context, None, CrmChange::DeleteCase { case }).await?;
+    reader.propose(None, CrmChange::DeleteCase { case }).await?;
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
 /// The change of a case that somebody wants to write with the end of a talk.
-pub(crate) async fn of_talk(
-    context: &NodeContext,
-    wish: api::CaseWish,
-) -> Result<CaseChange, Refused> {
+pub(crate) async fn of_talk(reader: &Reader, wish: api::CaseWish) -> Result<CaseChange, Refused> {
     let before = match filled(wish.case.clone()) {
-        Some(id) => Some(read(context, &id).await?),
+        Some(id) => Some(reader.find(&id)?),
         None => None,
     };
-    change(context, wish, before).await
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use strowger_core::security::access::{Author, Role};
-
-    use super::*;
-    use strowger_service::security::access_scope::ClientPart;
-
-    #[test]
-    fn client_company_learns_no_names_of_customers() {
-        let acme = AccessScope::Client(ClientPart {
-            is_admin: false,
-            history: Arc::default(),
-            name: "acme".into(),
-            queues: BTreeSet::new(),
-        });
-        for (scope, wanted) in [(AccessScope::Everything, Some("Ann")), (acme, None)] {
-            let reader = Bearer {
-                author: Author::Admin { renewals: 0 },
-                name: String::new(),
-                role: Role::Reader,
-                scope,
-                mask: Mask::default(),
-            };
-            let case = api::Case {
-                name: Some("Ann".to_owned()),
-                ..api::Case::default()
-            };
-            assert_eq!(told(&reader, case).name.as_deref(), wanted);
-        }
-    }
+    change(reader, wish, before).await
 }

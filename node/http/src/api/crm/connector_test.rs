@@ -1,28 +1,22 @@
 //! Tries how a company's own system tells who calls.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::CardQuery;
 use strowger_core::ids::CrmName;
 use strowger_core::site::{CrmSpec, Site};
 use strowger_crm::connector::mapping::mapped;
 use strowger_dialplan::numbering;
+use strowger_service::crm::customers::desk;
 use strowger_service::error::Refused;
-use strowger_service::{NodeContext, tenant};
+use strowger_service::reader::Unscoped;
 
 pub async fn test(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Query(wanted): Query<CardQuery>,
 ) -> Result<Json<api::CardTest>, Refused> {
-    let (tenant, site) = {
-        let state = context.state.read();
-        let tenant = tenant(&state).ok_or_else(|| Refused::not_found("site"))?;
-        let site = state.site(&tenant).cloned();
-        (tenant, site.ok_or_else(|| Refused::not_found("site"))?)
-    };
+    let (tenant, site) = desk(&context).map_err(|_| Refused::not_found("site"))?;
     let (name, spec) = meant(&site, wanted.crm.as_deref())?;
     let Some(number) = numbering::e164(&site.numbering, &wanted.number) else {
         let example = numbering::example(&site.numbering);

@@ -18,14 +18,13 @@ use strowger_core::site::Site;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
-use strowger_service::crm::customers::{desk, filled, reading};
+use strowger_service::crm::customers::{desk, filled, resolve_customer};
 use strowger_service::crm::fields;
 use strowger_service::error::Refused;
-use strowger_service::security::principal::Bearer;
+use strowger_service::reader::Reader;
 use strowger_table::Form;
 
 use super::batch_import::{self, Portion, Row, Upload};
-use super::records::owner;
 
 /// Letters of a wrong value that are told.
 const TOLD: usize = 40;
@@ -40,13 +39,12 @@ const DISPOSITIONS: [Disposition; 4] = [
 
 /// The contacts of all customers as records, from behind the one with the id `after`.
 pub(crate) async fn list(
-    context: &NodeContext,
+    reader: &Reader,
     after: Option<String>,
     limit: usize,
 ) -> Result<Json<Vec<api::Record>>, Refused> {
-    let (tenant, site) = desk(context)?;
-    let bearer = Bearer::present()?;
-    if !bearer.scope.is_everything() {
+    let tenant = reader.site()?.tenant.clone();
+    if !reader.scope.is_everything() {
         let what = "this token can only list contacts per customer";
         return Err(Refused::bad_request(what, "use /v1/customers/ID"));
     }
@@ -58,15 +56,14 @@ pub(crate) async fn list(
     };
     let after = after.map(|id| key_of(&tenant, &id).ok_or_else(unknown));
     let after = after.transpose()?;
-    let page = reading(context, move |rows| {
-        let all = keys::customers(&tenant);
-        rows.scan(Table::Interaction, &all, after.as_deref(), limit)
+    let zone = reader.zone();
+    let page = reader.blocking(move |reader| {
+        let contacts = reader.scan(keys::customers(&tenant), after).take(limit);
+        contacts
+            .map(|contact| reader.mask.record(as_record(contact, &zone)))
+            .collect()
     });
-    let page = page.await?;
-    let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
-    let contacts = page.iter().filter_map(|(_, row)| decode_row(row));
-    let shown = contacts.map(|contact| bearer.mask.record(as_record(contact, &zone)));
-    Ok(Json(shown.collect()))
+    page.await.map(Json)
 }
 
 /// A contact with the columns of a file. Its id has all parts of its key.
@@ -172,7 +169,7 @@ fn contact(
     let id = Some(line.id.trim()).filter(|id| !id.is_empty());
     let id = id.ok_or("missing id")?;
     let customer = filled(line.customer).ok_or("missing customer")?;
-    let customer = owner(rows, site, &customer)?;
+    let customer = resolve_customer(rows, site, &customer)?;
     let mut cells = Cells(line.fields);
     let date = cells.take("date").ok_or("missing date")?;
     let at = moment(site, &date);

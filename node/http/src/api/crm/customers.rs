@@ -3,17 +3,16 @@
 //! Numbers and the values of fields are normalised here, before they are proposed.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::{CustomerQuery, PageQuery};
 use strowger_core::crm::from_file::FileColumns;
-use strowger_core::crm::merge::{former_of, present_id, read_merged};
+use strowger_core::crm::merge::{present_id, read_merged};
 use strowger_core::crm::rules::customers::{customers_with, read_customer};
 use strowger_core::crm::segmentation::customers_in;
-use strowger_core::crm::{Customer, ImportRow, Interaction, Profile, Reject, keys};
+use strowger_core::crm::{Customer, ImportRow, Profile, Reject, keys};
 use strowger_core::ids::{CustomerId, TenantId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::command::{CrmChange, Reply};
@@ -24,20 +23,20 @@ use strowger_service::commit::stored;
 use strowger_service::crm::customers::{
     Written, bad, by_name, desk, line_written, number_of, page_limit, profile, propose, reading,
 };
+use strowger_service::crm::word_search::by_words;
 use strowger_service::error::{Body, Refused};
 use strowger_service::outbound::do_not_call;
+use strowger_service::reader::{Reader, Unscoped};
 use strowger_service::security::principal::Bearer;
 use strowger_service::{NodeContext, view};
 use strowger_table::crm::forbids_calls;
 
 use super::batch_import::{self, Portion, Row, Upload};
-use super::{merge, name_search};
+use super::merge;
 use crate::limits;
 
-type Shared = State<Arc<NodeContext>>;
-
 pub async fn list(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Query(wanted): Query<CustomerQuery>,
 ) -> Result<Json<Vec<api::Customer>>, Refused> {
     let (tenant, site) = desk(&context)?;
@@ -76,7 +75,7 @@ pub async fn list(
             if let Some(number) = number {
                 found.extend(customers_with(rows, &tenant, number));
             } else if let Some(name) = &name {
-                found.extend(name_search::by_words(rows, &tenant, name, limit));
+                found.extend(by_words(rows, &tenant, name, limit));
             }
             let mut seen = BTreeSet::new();
             found.retain(|one| seen.insert(one.profile.id.clone()));
@@ -106,13 +105,11 @@ fn by_id(
 }
 
 pub async fn card(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
     Query(page): Query<PageQuery>,
 ) -> Result<Json<api::CustomerCard>, Refused> {
-    let (tenant, site) = desk(&context)?;
     let limit = page_limit(page.limit);
-    let named = CustomerId::from(id.as_str());
     let after = match page.after.as_deref().filter(|after| !after.is_empty()) {
         None => None,
         Some(cursor) => Some(
@@ -122,40 +119,9 @@ pub async fn card(
                 .ok_or_else(|| bad(format!("invalid timeline cursor \"{cursor}\"")))?,
         ),
     };
-    let mask = Bearer::present()?.mask;
-    let found = reading(&context, move |rows| {
-        let customer = read_customer(rows, &tenant, &present_id(rows, &tenant, named))?;
-        let own = &customer.profile.id;
-        let timeline = keys::timeline(&tenant, own);
-        let mut records = match after {
-            None => view::desktop::records_of_customer(rows, &site, own, None),
-            Some(_) => Vec::new(),
-        };
-        if mask.hides_names() {
-            view::desktop::hide_records(&mut records);
-        }
-        let merged = former_of(rows, &tenant, own).into_iter();
-        let after = after.map(|place| [timeline.as_slice(), &place].concat());
-        let contacts = rows.scan(Table::Interaction, &timeline, after.as_deref(), limit);
-        let interactions = contacts.iter().filter_map(|(key, row)| {
-            let place = key.get(timeline.len()..).unwrap_or_default();
-            let contact: Interaction = decode_row(row)?;
-            Some(view::crm::interaction(place, &contact))
-        });
-        let mut standing = view::crm::standing(&site, &customer);
-        mask.standing(&mut standing);
-        Some(api::CustomerCard {
-            standing,
-            interactions: interactions.collect(),
-            records,
-            merged: merged.map(|one| one.from.to_string()).collect(),
-            customer: mask.customer(view::crm::customer(&customer)),
-        })
-    });
-    let found = found.await?;
-    found
-        .map(Json)
-        .ok_or_else(|| Refused::not_found(format!("customer {id}")))
+    let missing = Refused::not_found(format!("customer {id}"));
+    let card = reader.blocking(move |reader| reader.customer_card(&id, after, limit));
+    card.await?.map(Json).ok_or(missing)
 }
 
 /// A profile as it was meant by somebody who does not see all of the one before: what comes back as it was
@@ -231,17 +197,17 @@ fn written(body: api::CustomerProfile) -> (Option<String>, Option<u64>, Written)
 }
 
 pub async fn create(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Body(body): Body<api::CustomerProfile>,
 ) -> Result<Json<api::Customer>, Refused> {
-    let (_, site) = desk(&context)?;
+    let site = context.site()?;
     let (command, _, written) = written(body);
     let profile = profile(&site, CustomerId::from(""), written, None).map_err(bad)?;
     write(&context, command, profile, Some(0)).await
 }
 
 pub async fn put(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Body(body): Body<api::CustomerProfile>,
 ) -> Result<Json<api::Customer>, Refused> {
@@ -262,7 +228,7 @@ pub async fn put(
 }
 
 pub async fn patch(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Body(body): Body<api::CustomerPatch>,
 ) -> Result<Json<api::Customer>, Refused> {
@@ -307,7 +273,7 @@ pub async fn patch(
 }
 
 pub async fn remove(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(id): Path<String>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let customer = CustomerId::from(id.as_str());
@@ -321,7 +287,7 @@ pub async fn remove(
 }
 
 pub async fn import(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Body(upload): Body<api::CustomerUpload>,
 ) -> Result<Json<api::CustomerImport>, Refused> {
     batch_import::take(&context, prepare(&context, upload)?).await
@@ -403,7 +369,9 @@ fn says_nothing(
     Ok(known.is_some_and(|known| known.profile == whole && known.copied == hashes))
 }
 
-pub async fn imports(State(context): Shared) -> Result<Json<Vec<api::CustomerImport>>, Refused> {
+pub async fn imports(
+    Unscoped(context): Unscoped,
+) -> Result<Json<Vec<api::CustomerImport>>, Refused> {
     let (tenant, _) = desk(&context)?;
     let found = reading(&context, move |rows| {
         let prefix = keys::imports(&tenant);
@@ -415,7 +383,7 @@ pub async fn imports(State(context): Shared) -> Result<Json<Vec<api::CustomerImp
 }
 
 pub async fn progress(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(id): Path<String>,
 ) -> Result<Json<api::CustomerImport>, Refused> {
     let (tenant, _) = desk(&context)?;
@@ -430,7 +398,7 @@ pub async fn progress(
 }
 
 pub async fn rejects(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Query(page): Query<PageQuery>,
 ) -> Result<Json<Vec<api::CustomerReject>>, Refused> {

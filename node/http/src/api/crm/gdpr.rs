@@ -2,10 +2,11 @@
 //!
 //! If something is still to be done for somebody, that is asked for once: afterwards nobody knows whom to call.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api as api;
@@ -23,6 +24,7 @@ use strowger_core::encoding::{encode, retold};
 use strowger_core::ids::{CustomerId, ErasureId, TenantId};
 use strowger_core::limits::ERASURE_MARKS;
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::scan::scan_all;
 use strowger_core::security::access::Role;
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, CrmChange, Reply};
@@ -35,16 +37,15 @@ use strowger_dialplan::{directory, numbering};
 use strowger_gdpr::subject::{Subject, conversations_of, unindexed_shared_emails};
 use strowger_platform::erasure_marks::MarksKey;
 use strowger_platform::fault::{Fault, code};
-use strowger_service::commit::{applied, commit, note, unexpected};
+use strowger_service::commit::{applied, note, unexpected};
 use strowger_service::crm::customers::{bad, desk, filled, reading};
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::{Bearer, about};
 use strowger_service::{NodeContext, view};
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 
 /// Finds the person whom somebody has named. An erasure is scoped only from feature level 3.
 async fn find(
@@ -110,7 +111,8 @@ async fn find(
 
 /// The address stays out of the audit log, where an erasure would not find it.
 async fn by_email(context: &NodeContext, address: String) -> Result<Person, Refused> {
-    let tenant = crate::api::pbx::blocklist::level_2_site(context, "a request by e-mail address")?
+    let tenant = context
+        .level_2_site("a request by e-mail address")?
         .tenant
         .clone();
     if !is_email(&address.to_lowercase()) {
@@ -133,7 +135,7 @@ async fn by_email(context: &NodeContext, address: String) -> Result<Person, Refu
 }
 
 pub async fn data(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Query(whom): Query<PersonQuery>,
 ) -> Result<Response, Refused> {
     let bearer = Bearer::present()?;
@@ -170,10 +172,10 @@ fn scan_permit(context: &NodeContext) -> Result<OwnedSemaphorePermit, Fault> {
 }
 
 pub async fn preview(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Query(whom): Query<PersonQuery>,
 ) -> Result<Json<api::ErasurePreview>, Refused> {
-    let is_scoped = context.state.read().has_level(3);
+    let is_scoped = context.has_level(3);
     let subject = Arc::new(find(&context, whom, is_scoped).await?);
     let permit = scan_permit(&context)?;
     let open = open_items(&context, Arc::clone(&subject)).await?;
@@ -210,15 +212,12 @@ pub(super) async fn delete_conversations(
             agent: None,
             action: ConversationAction::Delete,
         });
-        commit(
-            context,
-            &Command::Conversation {
+        context
+            .commit(&Command::Conversation {
                 tenant: row.tenant,
                 change,
-            },
-            limits::COMMIT_DEADLINE,
-        )
-        .await?;
+            })
+            .await?;
     }
     Ok(())
 }
@@ -311,14 +310,14 @@ fn elsewhere(site: &Site, person: &Person) -> Vec<String> {
 }
 
 pub async fn erase(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Body(wish): Body<api::ErasureWish>,
 ) -> Result<Json<api::Erasure>, Refused> {
     let whom = PersonQuery {
         customer: wish.customer,
         number: wish.number,
     };
-    let is_scoped = context.state.read().has_level(3);
+    let is_scoped = context.has_level(3);
     let subject = Arc::new(find(&context, whom, is_scoped).await?);
     // The audit trail says that somebody was erased, and not whom.
     about("");
@@ -381,7 +380,7 @@ async fn begin(context: &NodeContext, subject: &Subject) -> Result<ErasureId, Re
         tenant: tenant.clone(),
         change: CrmChange::Erase(wish),
     };
-    match commit(context, &command, limits::COMMIT_DEADLINE).await? {
+    match context.commit(&command).await? {
         Reply::Erasure { id } => Ok(id),
         other => Err(unexpected(&other)),
     }
@@ -389,24 +388,15 @@ async fn begin(context: &NodeContext, subject: &Subject) -> Result<ErasureId, Re
 
 /// The newest erasures that all nodes have confirmed, newest first.
 fn confirmed(rows: &dyn RowsRead, tenant: &TenantId) -> Vec<ErasureRow> {
-    let prefix = keys::all_erased(tenant);
-    let (mut newest, mut after) = (Vec::new(), None::<Vec<u8>>);
-    loop {
-        let page = rows.scan(Table::Erased, &prefix, after.as_deref(), limits::PAGE_MAX);
-        let Some((end, _)) = page.last() else { break };
-        after = Some(end.clone());
-        newest.extend(
-            page.iter()
-                .filter_map(|(_, row)| decode_row::<ErasureRow>(row)),
-        );
-        let old = newest.len().saturating_sub(limits::PAGE_DEFAULT);
-        newest.drain(..old);
+    let mut newest = VecDeque::new();
+    for (_, row) in scan_all(rows, Table::Erased, keys::all_erased(tenant), None) {
+        newest.push_front(row);
+        newest.truncate(limits::PAGE_DEFAULT);
     }
-    newest.reverse();
-    newest
+    newest.iter().filter_map(|row| decode_row(row)).collect()
 }
 
-pub async fn list(State(context): Shared) -> Result<Json<Vec<api::Erasure>>, Refused> {
+pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::Erasure>>, Refused> {
     let (tenant, _) = desk(&context)?;
     let shared = context.state.clone();
     let listing = reading(&context, move |rows| {

@@ -1,9 +1,6 @@
 //! Dry runs of imports. They have their own route, because an older node would ignore a flag and store the rows.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::State;
 use strowger_api as api;
 use strowger_api::CustomerReject;
 use strowger_core::conversation::Medium;
@@ -12,17 +9,16 @@ use strowger_core::ids::CampaignName;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_dialplan::phone;
-use strowger_service::NodeContext;
-use strowger_service::crm::customers::{bad, desk, reading};
+use strowger_service::crm::customers::{bad, reading};
 use strowger_service::error::{Body, Refused};
-use strowger_service::security::principal::Bearer;
+use strowger_service::reader::{Reader, Unscoped};
 
 use super::{batch_import, cases, customers, records};
 use crate::api::outbound::campaigns;
 use crate::limits::IMPORT_UPLOAD_ROWS;
 
 pub async fn check(
-    State(context): State<Arc<NodeContext>>,
+    reader: Reader,
     Body(rows): Body<api::ImportCheck>,
 ) -> Result<Json<Vec<CustomerReject>>, Refused> {
     if rows.tasks.len() + rows.cases.len() + rows.numbers.len() > IMPORT_UPLOAD_ROWS {
@@ -30,23 +26,23 @@ pub async fn check(
             "the batch has more than {IMPORT_UPLOAD_ROWS} rows"
         )));
     }
-    let bearer = Bearer::present()?;
     let is_dnc = rows.customers.is_none()
         && rows.records.is_none()
         && rows.cases.is_empty()
         && rows.tasks.is_empty();
-    if bearer.scope.is_clients() && !is_dnc {
-        return Err(context.forbid(&bearer, "may import only do-not-call numbers"));
+    if reader.scope.is_clients() && !is_dnc {
+        return Err(reader.forbid("may import only do-not-call numbers"));
     }
-    let (_, site) = desk(&context)?;
+    let site = reader.site()?;
     let mut rejects = Vec::new();
     if let Some(upload) = rows.customers {
-        rejects.extend(batch_import::check(&context, customers::prepare(&context, upload)?).await?);
+        let all = Unscoped::of(&reader)?;
+        rejects.extend(batch_import::check(&all, customers::prepare(&all, upload)?).await?);
     }
     if let Some(upload) = rows.records {
+        let all = Unscoped::of(&reader)?;
         rejects.extend(
-            batch_import::check(&context, records::prepare(&context, &rows.target, upload)?)
-                .await?,
+            batch_import::check(&all, records::prepare(&all, &rows.target, upload)?).await?,
         );
     }
     let reject = |line, reason: Option<String>| {
@@ -59,12 +55,13 @@ pub async fn check(
         rejects.extend(reject(index, phone::parse(&site.numbering, number).err()));
     }
     for (index, case) in (0..).zip(rows.cases) {
-        let error = cases::change(&context, case, None).await.err();
+        let error = cases::change(&reader, case, None).await.err();
         rejects.extend(reject(index, error.map(|error| error.0.what.clone())));
     }
     if !rows.tasks.is_empty() {
         let campaign = campaigns::seen(&site, &rows.target)?;
-        let checked = reading(&context, move |stored| {
+        let all = Unscoped::of(&reader)?;
+        let checked = reading(&all, move |stored| {
             let tasks = rows.tasks.into_iter();
             tasks
                 .filter_map(|task| {

@@ -1,9 +1,7 @@
 //! Runs of imports: listing them, undoing one, and the rows that its undo has spared.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::ImportRunQuery;
 use strowger_core::crm::journal::{ImportRun, ImportedChange, JournalEntry};
@@ -11,6 +9,7 @@ use strowger_core::crm::keys;
 use strowger_core::ids::{ImportRunId, TenantId};
 use strowger_core::limits::{DAY_MS, IMPORT_UNDO_MS};
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::scan::scan_all;
 use strowger_core::state::command::{CrmChange, Reply};
 use strowger_core::state::decode_row;
 use strowger_platform::fault::{Fault, code};
@@ -18,11 +17,8 @@ use strowger_service::NodeContext;
 use strowger_service::commit::unexpected;
 use strowger_service::crm::customers::{bad, desk, filled, page_limit, propose, reading};
 use strowger_service::error::Refused;
+use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::about;
-
-use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 
 fn parse_cursor<T: std::str::FromStr>(query: &ImportRunQuery) -> Result<Option<T>, Refused> {
     let parse = |text: String| {
@@ -33,7 +29,7 @@ fn parse_cursor<T: std::str::FromStr>(query: &ImportRunQuery) -> Result<Option<T
 }
 
 pub async fn list_runs(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Query(page): Query<ImportRunQuery>,
 ) -> Result<Json<Vec<api::ImportRun>>, Refused> {
     let ((tenant, _), after) = (desk(&context)?, parse_cursor(&page)?);
@@ -47,14 +43,14 @@ pub async fn list_runs(
 }
 
 pub async fn show_run(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(id): Path<String>,
 ) -> Result<Json<api::ImportRun>, Refused> {
     Ok(Json(view(&find(&context, id).await?)))
 }
 
 pub async fn undo_run(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(id): Path<String>,
 ) -> Result<Json<api::ImportRun>, Refused> {
     let id = find(&context, id).await?.id;
@@ -64,11 +60,11 @@ pub async fn undo_run(
         return Err(unexpected(&reply));
     };
     context.cluster.wait_applied(index).await;
-    show_run(State(context), Path(id.to_string())).await
+    show_run(Unscoped(context), Path(id.to_string())).await
 }
 
 pub async fn spared_rows(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Query(page): Query<ImportRunQuery>,
 ) -> Result<Json<Vec<api::SparedRow>>, Refused> {
@@ -122,24 +118,15 @@ fn runs(
     tenant: &TenantId,
     after: Option<ImportRunId>,
 ) -> impl Iterator<Item = ImportRun> {
-    let (prefix, mut after) = (
+    let after = after.map(|id| keys::import_run(tenant, id));
+    scan_all(
+        rows,
+        Table::CustomerImport,
         keys::import_runs(tenant),
-        after.map(|id| keys::import_run(tenant, id)),
-    );
-    let pages = std::iter::from_fn(move || {
-        let page = rows.scan(
-            Table::CustomerImport,
-            &prefix,
-            after.as_deref(),
-            limits::PAGE_MAX,
-        );
-        after = Some(page.last()?.0.clone());
-        Some(page)
-    });
-    pages
-        .flatten()
-        .filter_map(|(_, row)| decode_row::<ImportRun>(&row))
-        .filter(|run| !run.is_expired)
+        after,
+    )
+    .filter_map(|(_, row)| decode_row::<ImportRun>(&row))
+    .filter(|run| !run.is_expired)
 }
 
 fn view(run: &ImportRun) -> api::ImportRun {

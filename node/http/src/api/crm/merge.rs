@@ -2,10 +2,8 @@
 //!
 //! Somebody who asks first is told by the same plan by which the command is carried out.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::crm::case::{CaseList, Search, find_cases};
 use strowger_core::crm::merge::{LeftOut, Plan, former_of, plan, read_merged};
@@ -20,11 +18,11 @@ use strowger_core::state::command::{CrmChange, Refusal, Reply};
 use strowger_platform::masking::HIDDEN;
 use strowger_service::NodeContext;
 use strowger_service::commit::{stored, unexpected};
-use strowger_service::crm::customers::{bad, desk, filled, propose, reading};
+use strowger_service::crm::customers::{bad, desk, filled, propose, reading, resolve_customer};
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::{Bearer, about};
 
-use super::records::owner;
 use crate::limits;
 
 /// The answer to a request about a customer who is not there, or is another one now.
@@ -78,7 +76,7 @@ pub(crate) async fn with_former(
 }
 
 pub async fn merge(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Path(from): Path<String>,
     Body(wish): Body<api::MergeWish>,
 ) -> Result<Json<api::CustomerMerge>, Refused> {
@@ -90,7 +88,7 @@ pub async fn merge(
     let (tenant, site) = desk(&context)?;
     let found = reading(&context, move |rows| {
         let read = |text: &str| {
-            let id = owner(rows, &site, text).map_err(bad)?;
+            let id = resolve_customer(rows, &site, text).map_err(bad)?;
             let found = read_customer(rows, &site.tenant, &id);
             found.ok_or_else(|| Refused::not_found(format!("customer {id}")))
         };

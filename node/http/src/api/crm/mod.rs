@@ -10,7 +10,6 @@ pub mod import_check;
 pub mod import_runs;
 pub mod leads;
 pub mod merge;
-pub mod name_search;
 pub mod records;
 pub mod segments;
 pub mod sync;

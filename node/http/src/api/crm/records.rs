@@ -7,30 +7,29 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::{RecordQuery, VersionQuery};
 use strowger_core::crm::facts::CONTACT;
 use strowger_core::crm::from_file::FileColumns;
 use strowger_core::crm::history::{as_of, versions};
-use strowger_core::crm::merge::{present_id, read_merged};
-use strowger_core::crm::record::{read_record, records_of, records_of_kind};
-use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::crm::merge::present_id;
+use strowger_core::crm::record::read_record;
 use strowger_core::crm::{Content, HistoryOf, KindSpec, Record};
 use strowger_core::ids::{CustomerId, KindName, RecordId, TenantId};
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_core::state::command::{CrmChange, Reply};
-use strowger_dialplan::numbering;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::masking::Mask;
 use strowger_service::commit::{stored, unexpected};
 use strowger_service::crm::customers::{
-    bad, client_named, desk, filled, page_limit, propose, reading,
+    bad, client_named, desk, filled, page_limit, propose, reading, resolve_customer,
 };
 use strowger_service::crm::fields;
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::{Reader, Unscoped};
 use strowger_service::security::principal::Bearer;
 use strowger_service::{NodeContext, view};
 
@@ -38,10 +37,8 @@ use super::batch_import::{self, Portion, Row, Upload};
 use super::{contact_import, merge};
 use crate::api::call::cdrs::moment;
 
-type Shared = State<Arc<NodeContext>>;
-
-pub async fn kinds(State(context): Shared) -> Result<Json<Vec<api::Kind>>, Refused> {
-    let (_, site) = desk(&context)?;
+pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::Kind>>, Refused> {
+    let site = reader.site()?;
     let kinds = site.kinds();
     let kinds = kinds.iter().map(|(name, kind)| {
         strowger_site::record_kind::kind(name.as_str(), &kind.title, &kind.fields)
@@ -51,9 +48,8 @@ pub async fn kinds(State(context): Shared) -> Result<Json<Vec<api::Kind>>, Refus
 }
 
 /// The tenant, the site and a kind of record.
-fn known(context: &NodeContext, kind: &str) -> Result<(TenantId, Arc<Site>, KindName), Refused> {
-    let (tenant, site) = desk(context)?;
-    let name = KindName::from(kind);
+fn known(site: Arc<Site>, kind: &str) -> Result<(TenantId, Arc<Site>, KindName), Refused> {
+    let (tenant, name) = (site.tenant.clone(), KindName::from(kind));
     if site.kind(&name).is_none() {
         let kinds = site.kinds();
         let known = kinds.keys().map(|name| name.as_str());
@@ -62,48 +58,31 @@ fn known(context: &NodeContext, kind: &str) -> Result<(TenantId, Arc<Site>, Kind
     Ok((tenant, site, name))
 }
 
-/// Refuses a bearer who does not see the customer of a record.
-fn permit(context: &NodeContext, customer: Option<&CustomerId>) -> Result<(), Refused> {
-    let things = customer.map(|customer| ("customers", customer.as_str()));
-    context.permit_things(&Bearer::present()?, things.into_iter())
-}
-
 fn missing(kind: &KindName, id: impl std::fmt::Display) -> Refused {
     Refused::not_found(format!("{kind} {id}"))
 }
 
 pub async fn list(
-    State(context): Shared,
+    reader: Reader,
     Path(kind): Path<String>,
     Query(wanted): Query<RecordQuery>,
 ) -> Result<Json<Vec<api::Record>>, Refused> {
     if kind == CONTACT && wanted.customer.is_none() {
         let limit = page_limit(wanted.limit);
-        return contact_import::list(&context, filled(wanted.after), limit).await;
+        return contact_import::list(&reader, filled(wanted.after), limit).await;
     }
-    let (tenant, _, kind) = known(&context, &kind)?;
-    let bearer = Bearer::present()?;
-    let customer = filled(wanted.customer).map(CustomerId::from);
-    if customer.is_none() && !bearer.scope.is_everything() {
+    let (.., kind) = known(reader.site()?, &kind)?;
+    let customer = filled(wanted.customer);
+    if customer.is_none() && !reader.scope.is_everything() {
         let what = "this token can only list records per customer";
         return Err(Refused::bad_request(what, "add customer=ID"));
     }
-    permit(&context, customer.as_ref())?;
+    reader.permit_things(customer.iter().map(|id| ("customers", id.as_str())))?;
     let limit = page_limit(wanted.limit);
     let after = filled(wanted.after).map(RecordId::from);
-    let found = reading(&context, move |rows| match customer {
-        Some(customer) => {
-            let customer = present_id(rows, &tenant, customer);
-            let last = after.and_then(|id| read_record(rows, &tenant, &kind, &id));
-            records_of(rows, &tenant, &customer, &kind, last.as_ref(), limit)
-        }
-        None => records_of_kind(rows, &tenant, &kind, after.as_ref(), limit),
-    });
-    let found = found.await?;
-    let shown = found
-        .iter()
-        .map(|one| bearer.mask.record(view::crm::record(one)));
-    Ok(Json(shown.collect()))
+    let page =
+        reader.blocking(move |reader| reader.records(&kind, customer.as_deref(), after, limit));
+    page.await.map(Json)
 }
 
 async fn read(
@@ -117,15 +96,11 @@ async fn read(
 }
 
 pub async fn show(
-    State(context): Shared,
+    reader: Reader,
     Path((kind, id)): Path<(String, String)>,
 ) -> Result<Json<api::Record>, Refused> {
-    let (tenant, _, kind) = known(&context, &kind)?;
-    let found = read(&context, &tenant, &kind, &RecordId::from(id.as_str())).await?;
-    let found = found.ok_or_else(|| missing(&kind, &id))?;
-    permit(&context, found.content.customer.as_ref())?;
-    let mask = Bearer::present()?.mask;
-    Ok(Json(mask.record(view::crm::record(&found))))
+    let (.., kind) = known(reader.site()?, &kind)?;
+    reader.record(&kind, &id).map(Json)
 }
 
 /// A record as received, before it is normalised.
@@ -155,7 +130,7 @@ fn content(
         }
     }
     let customer = filled(written.customer);
-    let customer = customer.map(|customer| owner(rows, site, &customer));
+    let customer = customer.map(|customer| resolve_customer(rows, site, &customer));
     let client = before.and_then(|before| before.client.as_ref());
     let content = Content {
         kind: kind.clone(),
@@ -179,27 +154,6 @@ fn unknown_field(kind: &KindName, spec: &KindSpec, name: &str) -> String {
         "record type {kind} has no field {name}; available: {}",
         known.join(", ")
     )
-}
-
-/// The customer with this id, or the only one with this telephone number. Somebody who was merged is the other one now.
-pub(crate) fn owner(rows: &dyn RowsRead, site: &Site, text: &str) -> Result<CustomerId, String> {
-    let id = CustomerId::from(text);
-    if read_customer(rows, &site.tenant, &id).is_some() {
-        return Ok(id);
-    }
-    if let Some(merged) = read_merged(rows, &site.tenant, &id) {
-        return Ok(merged.into);
-    }
-    let number = numbering::e164(&site.numbering, text);
-    let found = number.map(|number| customers_with(rows, &site.tenant, number));
-    let told: String = text.chars().take(40).collect();
-    match found.unwrap_or_default().as_slice() {
-        [only] => Ok(only.profile.id.clone()),
-        [] => Err(format!("unknown customer {told}")),
-        _ => Err(format!(
-            "several customers have the number {told}: specify a customer id"
-        )),
-    }
 }
 
 /// Writes a record and returns it as stored.
@@ -249,11 +203,11 @@ fn restored(mask: &Mask, old: &Content, fields: &mut BTreeMap<String, String>) {
 }
 
 pub async fn create(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(kind): Path<String>,
     Body(wish): Body<api::RecordWish>,
 ) -> Result<Json<api::Record>, Refused> {
-    let (_, site, kind) = known(&context, &kind)?;
+    let (_, site, kind) = known(context.site()?, &kind)?;
     let written = Written {
         id: RecordId::from(""),
         customer: wish.customer,
@@ -265,11 +219,11 @@ pub async fn create(
 }
 
 pub async fn put(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path((kind, id)): Path<(String, String)>,
     Body(wish): Body<api::RecordWish>,
 ) -> Result<Json<api::Record>, Refused> {
-    let (tenant, site, kind) = known(&context, &kind)?;
+    let (tenant, site, kind) = known(context.site()?, &kind)?;
     let id = RecordId::from(id);
     let old = read(&context, &tenant, &kind, &id).await?;
     let old = old.map(|old| old.content);
@@ -287,11 +241,11 @@ pub async fn put(
 }
 
 pub async fn patch(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path((kind, id)): Path<(String, String)>,
     Body(wish): Body<api::RecordPatch>,
 ) -> Result<Json<api::Record>, Refused> {
-    let (tenant, site, kind) = known(&context, &kind)?;
+    let (tenant, site, kind) = known(context.site()?, &kind)?;
     let id = RecordId::from(id);
     let found = read(&context, &tenant, &kind, &id).await?;
     let found = found.ok_or_else(|| missing(&kind, &id))?;
@@ -318,7 +272,7 @@ pub async fn patch(
 }
 
 pub async fn remove(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path((kind, id)): Path<(String, String)>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     // Records of a kind that has left the site can be removed all the same.
@@ -331,7 +285,7 @@ pub async fn remove(
 }
 
 pub async fn import(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(kind): Path<String>,
     Body(upload): Body<api::RecordUpload>,
 ) -> Result<Json<api::CustomerImport>, Refused> {
@@ -347,7 +301,7 @@ pub(crate) fn prepare(
     if kind == CONTACT {
         return contact_import::prepare(context, upload);
     }
-    let (tenant, site, kind) = known(context, kind)?;
+    let (tenant, site, kind) = known(context.site()?, kind)?;
     let (rows, mask) = (upload.rows, Bearer::present()?.mask);
     let columns: BTreeSet<String> = upload.columns.into_iter().collect();
     let overwrites = upload.overwrite;
@@ -432,7 +386,7 @@ fn line_content(
 }
 
 pub async fn customer_history(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(id): Path<String>,
     Query(past): Query<VersionQuery>,
 ) -> Result<Json<Vec<api::PastVersion>>, Refused> {
@@ -445,11 +399,11 @@ pub async fn customer_history(
 }
 
 pub async fn record_history(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path((kind, id)): Path<(String, String)>,
     Query(past): Query<VersionQuery>,
 ) -> Result<Json<Vec<api::PastVersion>>, Refused> {
-    let (_, _, kind) = known(&context, &kind)?;
+    let (_, _, kind) = known(context.site()?, &kind)?;
     let what = format!("{kind} {id}");
     let of = HistoryOf::Record(kind, RecordId::from(id));
     history(&context, of, what, past).await

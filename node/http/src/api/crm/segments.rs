@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::{Extension, Json};
 use strowger_api as api;
 use strowger_api::ops::{SegmentTestQuery, StepsQuery};
@@ -22,13 +22,12 @@ use strowger_core::time::TimeMs;
 use strowger_platform::masking::{HIDDEN, Impersonal, Mask};
 use strowger_service::crm::customers::{bad, client_named, desk, filled, reading};
 use strowger_service::error::Refused;
+use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::Bearer;
-use strowger_service::{NodeContext, view};
+use strowger_service::view;
 use tokio::sync::Semaphore;
 
 use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 
 /// The parts of a case that are shown to everybody who sees the case.
 const SHOWN_OF_CASES: &[&str] = &[
@@ -54,7 +53,7 @@ const SHOWN_OF_TASKS: &[&str] = &[
 static TRIES: Semaphore = Semaphore::const_new(limits::TRIES_MAX);
 
 pub async fn list(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
 ) -> Result<(Extension<Impersonal>, Json<api::CustomerSegments>), Refused> {
     let (tenant, site) = desk(&context)?;
     let now = context.now();
@@ -80,7 +79,7 @@ pub async fn list(
 }
 
 pub async fn steps(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Query(wanted): Query<StepsQuery>,
 ) -> Result<(Extension<Impersonal>, Json<api::CustomerSteps>), Refused> {
     let (tenant, site) = desk(&context)?;
@@ -163,10 +162,10 @@ fn hidden_in(formula: &Formula, site: &Site, mask: &Mask) -> Option<String> {
 }
 
 pub async fn try_out(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Query(wanted): Query<SegmentTestQuery>,
 ) -> Result<Json<api::SegmentTry>, Refused> {
-    let (_, site) = desk(&context)?;
+    let site = context.site()?;
     let (bearer, test) = (Bearer::present()?, Test::of(&site, &wanted)?);
     if let Test::Formula(formula) = &test
         && let Some(hidden) = hidden_in(formula, &site, &bearer.mask)

@@ -1,36 +1,27 @@
 //! Tables of customers that the exchange copies by itself: how they stand, and copying one now.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::ids::{CopyName, TenantId};
+use strowger_core::ids::CopyName;
 use strowger_core::state::command::{Command, CopyNote, CrmChange};
 use strowger_core::time::TimeMs;
 use strowger_crm::sync::Job;
-use strowger_service::commit::commit;
 use strowger_service::error::Refused;
-use strowger_service::{NodeContext, tenant};
+use strowger_service::reader::Unscoped;
 
-use crate::limits;
-
-pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<api::CustomerCopy>> {
-    let site = {
-        let state = context.state.read();
-        let row = state.sites.values().next();
-        row.map(|row| Arc::clone(&row.site))
-    };
+pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::CustomerCopy>> {
+    let site = context.site();
     let (rows, now) = (context.cluster.rows(), context.now());
     let jobs = site.map(|site| Job::all(&site, &*rows)).unwrap_or_default();
     Json(jobs.iter().map(|job| shown(job, now)).collect())
 }
 
 pub async fn run(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Path(name): Path<String>,
 ) -> Result<Json<serde_json::Value>, Refused> {
-    let tenant = tenant(&context.state.read()).unwrap_or_else(|| TenantId::from(""));
+    let tenant = context.tenant();
     let change = CrmChange::Copy {
         copy: CopyName::from(name.as_str()),
         note: CopyNote::Wanted,
@@ -40,7 +31,7 @@ pub async fn run(
         tenant,
         change,
     };
-    commit(&context, &command, limits::COMMIT_DEADLINE).await?;
+    context.commit(&command).await?;
     Ok(Json(serde_json::json!({ "name": name })))
 }
 

@@ -1,9 +1,6 @@
 //! The calls that are still to be written to companies' own systems.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::State;
 use strowger_api as api;
 use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Owed, keys};
@@ -11,17 +8,15 @@ use strowger_core::ids::CrmName;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::state::decode_row;
 use strowger_platform::masking::HIDDEN;
-use strowger_service::NodeContext;
 use strowger_service::call::cdr_search;
 use strowger_service::crm::customers::{desk, reading};
 use strowger_service::error::Refused;
+use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::Bearer;
 
 use crate::limits;
 
-pub async fn list(
-    State(context): State<Arc<NodeContext>>,
-) -> Result<Json<Vec<api::UnwrittenCall>>, Refused> {
+pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::UnwrittenCall>>, Refused> {
     let (tenant, site) = desk(&context)?;
     let hides_names = Bearer::present()?.mask.hides_names();
     let listing = reading(&context, move |rows| {

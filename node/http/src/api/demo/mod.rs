@@ -1,10 +1,8 @@
 //! Loads the synthetic history of `strowgerd demo`.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::State;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
@@ -15,11 +13,9 @@ use strowger_core::recording::SoundCopy;
 use strowger_core::state::command::Command;
 use strowger_recording::store::Store;
 use strowger_service::NodeContext;
-use strowger_service::commit::{applied, commit, defect, stored};
+use strowger_service::commit::{applied, defect, stored};
 use strowger_service::error::{Body, Refused};
-
-use super::pbx::blocklist::level_2_site;
-use crate::limits;
+use strowger_service::reader::Unscoped;
 
 routes! {
     demo_history => load as unchecked,
@@ -38,10 +34,10 @@ pub struct DemoHistory {
 }
 
 pub async fn load(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Body(DemoHistory { day, audio }): Body<DemoHistory>,
 ) -> Result<Json<Value>, Refused> {
-    let site = level_2_site(&context, "synthetic history")?;
+    let site = context.level_2_site("synthetic history")?;
     let recordings: Vec<RecordingId> = day
         .calls
         .iter()
@@ -66,12 +62,9 @@ pub async fn load(
         !is_last || state.targets.len() == site.targets.len()
     })
     .await;
-    commit(
-        &context,
-        &Command::SyntheticDay(Box::new(day)),
-        limits::COMMIT_DEADLINE,
-    )
-    .await?;
+    context
+        .commit(&Command::SyntheticDay(Box::new(day)))
+        .await?;
     for id in recordings {
         store_audio(&context, id, audio.clone()).await?;
     }

@@ -2,29 +2,23 @@
 //! key field, or who an unknown caller is, or a lead; confirming what is known; and calling back for a case or a lead.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::crm::Profile;
-use strowger_core::crm::rules::customers::read_customer;
-use strowger_core::desktop::rules::outcomes::record_of;
+use strowger_core::call::CallRow;
+use strowger_core::crm::{Case, Customer, Profile};
 use strowger_core::ids::{CallId, CustomerId, TenantId};
-use strowger_core::ports::RowsRead;
 use strowger_core::state::command::{Command, CrmChange, Reply};
-use strowger_core::time::TimeMs;
-use strowger_service::NodeContext;
-use strowger_service::commit::{applied, commit, stored, unexpected};
-use strowger_service::crm::customers::{desk, filled, reading};
+use strowger_service::commit::unexpected;
+use strowger_service::crm::customers::filled;
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::{Bypass, Reader, Talk, Unscoped};
 use strowger_service::security::access_scope::AccessScope;
-use strowger_service::security::principal::{Bearer, about};
+use strowger_service::security::principal::about;
 use strowger_service::view::desktop::unknown_caller;
 
-use super::faq;
-use super::session::permit_talk;
 use crate::api::commands::call_named;
-use crate::api::crm::{cases, customers, leads};
+use crate::api::crm::{customers, leads};
 use crate::limits;
 
 /// The field of customers with which an unknown caller becomes one.
@@ -45,21 +39,27 @@ pub(crate) fn serves(action: &api::Action) -> bool {
 
 /// Carries out such a command. Returns the call that it has begun.
 pub(crate) async fn serve(
-    context: &Arc<NodeContext>,
+    reader: &Reader,
     given: (String, TenantId),
     action: api::Action,
 ) -> Result<Option<CallId>, Refused> {
     match action {
         api::Action::KeyField { call, field, value } => {
-            fill_in(context, given.0, call_named(call)?, (field, value)).await?;
+            fill_in(reader, given.0, call_named(call)?, (field, value)).await?;
             Ok(None)
         }
         api::Action::Confirm { call, field } => {
-            confirm(context, given.0, call_named(call)?, field).await?;
+            confirm(
+                reader,
+                Some(given.0),
+                reader.talk(call_named(call)?)?,
+                field,
+            )
+            .await?;
             Ok(None)
         }
-        api::Action::CaseCall { case } => call_back(context, given, &case).await.map(Some),
-        api::Action::LeadCall { lead } => leads::call(context, given, lead).await,
+        api::Action::CaseCall { case } => call_back(reader, given, &case).await.map(Some),
+        api::Action::LeadCall { lead } => leads::call(reader, given, lead).await,
         api::Action::Lead {
             call,
             interest,
@@ -69,11 +69,11 @@ pub(crate) async fn serve(
             owner,
         } => {
             let texts = [interest, product, note, next, owner];
-            leads::write(context, given.0, call_named(call)?, texts).await?;
+            leads::write(reader, given.0, call_named(call)?, texts).await?;
             Ok(None)
         }
         api::Action::FaqOpened { question } => {
-            faq::opened(context, given.0, question).await?;
+            reader.count_faq_view(given.0, question).await?;
             Ok(None)
         }
         _ => Ok(None),
@@ -83,19 +83,20 @@ pub(crate) async fn serve(
 /// Writes a key field of the customer of a talk. The name of a customer who was made in this talk, or has none, is open
 /// as well, and no other field is open to agents.
 async fn fill_in(
-    context: &Arc<NodeContext>,
+    reader: &Reader,
     id: String,
     call: CallId,
     (field, value): (String, String),
 ) -> Result<(), Refused> {
-    permit_talk(context, call).await?;
-    let Some((customer, began)) = customer_of(context, call).await? else {
-        return meet(context, id, call, (field.as_str(), value)).await;
+    let talk = reader.talk(call)?;
+    let Some(customer) = &talk.customer else {
+        return meet(reader, id, call, (field.as_str(), value)).await;
     };
-    let (tenant, site) = desk(context)?;
+    let site = reader.site()?;
     let mut fields = site.records.customer_fields.iter();
     let is_key = fields.any(|one| one.key && one.name == field);
-    let may_write = is_key || field == NAME && may_name(context, &customer, began).await?;
+    let may_name = |row: Customer| row.created_at >= talk.started_at || row.profile.name.is_empty();
+    let may_write = is_key || field == NAME && reader.customer_of(&talk).is_some_and(may_name);
     if !may_write {
         let field: String = field.chars().take(40).collect();
         let what = format!("{field} is not a customer key field");
@@ -106,69 +107,50 @@ async fn fill_in(
         ..api::CustomerPatch::default()
     };
     change.set(&field, value.trim());
-    let shared = (State(Arc::clone(context)), Path(customer.to_string()));
-    let _ = customers::patch(shared.0, shared.1, Body(change)).await?;
+    let all = Unscoped(Bypass::of(reader));
+    let _ = customers::patch(all, Path(customer.to_string()), Body(change)).await?;
     // The answer may be what was known already: nothing was written then, and the customer has confirmed it.
-    let (own, name, now) = (customer.clone(), field.clone(), context.now());
-    let is_old = reading(context, move |rows| {
-        let known = read_customer(rows, &tenant, &own);
-        let open = known.map(|known| known.unconfirmed(&site.records.customer_fields, now));
-        open.is_some_and(|open| open.iter().any(|one| one.name == name))
-    });
-    match is_old.await? {
-        true => note_confirmed(context, None, customer, field).await,
+    let open = reader
+        .customer_of(&talk)
+        .map(|row| row.unconfirmed(&site.records.customer_fields, reader.now()));
+    match open.is_some_and(|open| open.iter().any(|one| one.name == field)) {
+        true => confirm(reader, None, talk, field).await,
         false => Ok(()),
     }
 }
 
-/// Notes that the customer of a talk has confirmed the value of a key field.
+/// Notes that a customer has confirmed the value of a key field, and waits until this node has it.
 async fn confirm(
-    context: &NodeContext,
-    id: String,
-    call: CallId,
+    reader: &Reader,
+    id: Option<String>,
+    talk: Talk,
     field: String,
 ) -> Result<(), Refused> {
-    permit_talk(context, call).await?;
-    let known = customer_of(context, call).await?;
-    let (customer, _) = known.ok_or_else(|| {
+    let customer = talk.customer.clone().ok_or_else(|| {
         let what = "no customer is linked to this call";
         Refused::bad_request(what, "select a customer or enter a name")
     })?;
-    note_confirmed(context, Some(id), customer, field).await
-}
-
-/// Notes that a customer has confirmed the value of a key field, and waits until this node has it.
-async fn note_confirmed(
-    context: &NodeContext,
-    id: Option<String>,
-    customer: CustomerId,
-    field: String,
-) -> Result<(), Refused> {
-    let (tenant, _) = desk(context)?;
-    let (own, name, now) = (customer.clone(), field.clone(), context.now());
+    let (name, now) = (field.clone(), reader.now());
     let change = CrmChange::Confirm(customer, field);
-    strowger_service::crm::customers::propose(context, id, change).await?;
+    reader.propose(id, change).await?;
     // The next look at the desk of this node is not to ask for it again.
-    let is_there = move |rows: &dyn RowsRead| {
-        let known = read_customer(rows, &tenant, &own)?;
+    let is_there = move |reader: &Reader| {
+        let known = reader.customer_of(&talk)?;
         let last = known.confirmed.get(&name)?;
         (last.at >= now.before(limits::CONFIRMED_JUST_MS)).then_some(())
     };
-    stored(context, is_there).await.map(drop)
+    reader.stored(is_there).await.map(drop)
 }
 
 /// Makes a customer of the unknown party of a talk, whose name an agent writes down.
 async fn meet(
-    context: &NodeContext,
+    reader: &Reader,
     id: String,
     call: CallId,
     (field, value): (&str, String),
 ) -> Result<(), Refused> {
-    let number = {
-        let state = context.state.read();
-        let row = state.calls.get(&call);
-        row.and_then(|row| unknown_caller(state.site(&row.tenant)?, row))
-    };
+    let (site, row) = (reader.site()?, reader.get::<CallRow>(&call));
+    let number = row.and_then(|row| unknown_caller(&site, &row));
     let number = number.filter(|_| field == NAME).ok_or_else(|| {
         let what = "no customer is linked to this call";
         let next = "enter the name during the call, or select a customer";
@@ -188,72 +170,34 @@ async fn meet(
         client: None,
     };
     let change = CrmChange::Meet { call, profile };
-    strowger_service::crm::customers::propose(context, Some(id), change).await?;
+    reader.propose(Some(id), change).await?;
     // The letters that follow are for the same customer.
-    applied(context, |state| {
-        let row = state.calls.get(&call);
-        row.is_none_or(|row| row.customer.is_some())
-    })
-    .await;
+    let is_linked = |row: &CallRow| row.customer.is_some();
+    reader.applied(&call, |row| row.is_none_or(is_linked)).await;
     Ok(())
-}
-
-/// The customer of a call, which may be over, and when the call began.
-pub(crate) async fn customer_of(
-    context: &NodeContext,
-    call: CallId,
-) -> Result<Option<(CustomerId, TimeMs)>, Refused> {
-    let live = {
-        let state = context.state.read();
-        let row = state.calls.get(&call).filter(|row| !row.recorded);
-        row.map(|row| (row.customer.clone(), row.started_at))
-    };
-    if let Some((customer, began)) = live {
-        return Ok(customer.map(|customer| (customer, began)));
-    }
-    let record = reading(context, move |rows| record_of(rows, call)).await?;
-    Ok(record.and_then(|record| Some((record.customer?, record.started_at))))
-}
-
-/// True for a customer who was made then or later, or of whom there is no name yet.
-async fn may_name(
-    context: &NodeContext,
-    customer: &CustomerId,
-    began: TimeMs,
-) -> Result<bool, Refused> {
-    let (tenant, _) = desk(context)?;
-    let customer = customer.clone();
-    let found = reading(context, move |rows| read_customer(rows, &tenant, &customer));
-    let found = found.await?;
-    Ok(found.is_some_and(|found| found.created_at >= began || found.profile.name.is_empty()))
 }
 
 /// Calls the customer who waits for a case, from the phone of the agent whose token it is.
 async fn call_back(
-    context: &NodeContext,
+    reader: &Reader,
     (id, tenant): (String, TenantId),
     case: &str,
 ) -> Result<CallId, Refused> {
-    let bearer = Bearer::present()?;
-    let AccessScope::Agent(agent, _) = &bearer.scope else {
+    let AccessScope::Agent(agent, _) = &reader.scope else {
         let what = "only an agent can place this call";
         return Err(Refused::bad_request(what, "use the agent's token"));
     };
     about(case);
-    let case = cases::read(context, case).await?;
-    let station = {
-        let state = context.state.read();
-        let mut rows = state.agents.values().filter(|row| row.id == *agent);
-        rows.next().and_then(|row| row.extension.clone())
-    };
+    let case = reader.find::<Case>(case)?;
+    let station = reader.own_agent().and_then(|row| row.extension);
     // An agent's token begins no calls at the phone of somebody else.
     let station = station
         .iter()
         .map(|station| ("extension", station.as_str()));
-    context.permit_things(&bearer, station)?;
+    reader.permit_things(station)?;
     let change = CrmChange::CallFor(agent.clone(), case.id);
     let command = Command::Crm { id, tenant, change };
-    match commit(context, &command, limits::COMMIT_DEADLINE).await? {
+    match reader.commit(&command).await? {
         Reply::Call { call, .. } => Ok(call),
         other => Err(unexpected(&other)),
     }

@@ -3,81 +3,35 @@
 //! With an agent's token a command acts for that agent alone: it hangs up one phone and not the whole call,
 //! and it writes only about own talks.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::DeskQuery;
 use strowger_core::crm::OfferResult;
-use strowger_core::crm::rules::customers::customers_with;
-use strowger_core::desktop::rules::outcomes::record_of;
 use strowger_core::desktop::session::TalkDraft;
 use strowger_core::ids::{AgentId, CallId, CustomerId, TenantId};
 use strowger_core::state::command::{Action, Command, CrmChange, LegAction, TalkEnd};
 use strowger_platform::masking::HIDDEN;
-use strowger_service::commit::commit;
-use strowger_service::crm::customers::reading;
 use strowger_service::desktop::notes::{self, Typed};
 use strowger_service::error::Refused;
-use strowger_service::security::access_scope::{AccessScope, Thing};
-use strowger_service::security::principal::{Bearer, scope};
-use strowger_service::{NodeContext, tenant, view};
+use strowger_service::reader::Reader;
+use strowger_service::security::principal::Bearer;
+use strowger_service::view;
 
-use super::lists;
 use crate::api::commands::call_named;
 use crate::api::crm::cases;
 use crate::api::outbound::tasks;
-use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 
 pub async fn desk(
-    State(context): Shared,
+    reader: Reader,
     Query(wanted): Query<DeskQuery>,
 ) -> Result<Json<api::Desk>, Refused> {
-    let bearer = Bearer::present()?;
-    context.desktop_seen(&bearer.scope);
-    let named = wanted.agent.filter(|agent| !agent.is_empty());
-    let agent = match (named, &bearer.scope) {
-        (Some(agent), _) => agent,
-        (None, AccessScope::Agent(own, _)) => own.to_string(),
-        (None, AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_)) => {
-            let next = "write /v1/desk?agent=ID";
-            return Err(Refused::bad_request("no agent specified", next));
-        }
-    };
-    context.permit_things(&bearer, [("agent", agent.as_str())].into_iter())?;
-    let now = context.now();
-    let found = {
-        let state = context.state.read();
-        let mut found = view::desktop::desk(&state, &bearer.scope, now, &agent);
-        if let (Some((desk, rest)), AccessScope::Queues(..)) = (&mut found, &bearer.scope) {
-            let sees = |queue: &str| bearer.scope.sees(&state, Thing::Queue(queue));
-            view::desktop::narrow(desk, rest, sees);
-        }
-        found
-    };
-    let (mut desk, rest) = found.ok_or_else(|| Refused::not_found(format!("agent {agent}")))?;
-    let (site, mask) = (rest.site(), bearer.mask);
-    let completing = reading(&context, move |rows| {
-        view::desktop::complete(rows, &mut desk, rest, &mask);
-        if mask.hides_names() {
-            view::desktop::hide_names(&mut desk, &site, &mask);
-        }
-        desk
-    });
-    let mut desk = completing.await?;
-    desk.no_new_calls = context.is_cut_off();
-    Ok(Json(desk))
+    reader.desk(wanted.agent).await.map(Json)
 }
 
 /// The agent whose token the present request carries.
 pub(crate) fn own_agent() -> Option<AgentId> {
-    match scope() {
-        AccessScope::Agent(own, _) => Some(own),
-        AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_) => None,
-    }
+    Bearer::present().ok()?.agent()
 }
 
 /// The change that a command of an agent's screen asks for.
@@ -166,20 +120,20 @@ pub(crate) fn writes(action: &api::Action) -> bool {
 
 /// Carries out a command that writes about a talk.
 pub(crate) async fn write(
-    context: &Arc<NodeContext>,
+    reader: &Reader,
     (id, tenant): (String, TenantId),
     action: api::Action,
 ) -> Result<(), Refused> {
     let (call, outcome, note) = match action {
-        api::Action::EndTalk { .. } => return end_talk(context, (id, tenant), action).await,
+        api::Action::EndTalk { .. } => return end_talk(reader, (id, tenant), action).await,
         api::Action::Offer { call, result } => {
-            return answer(context, (id, tenant), call, &result).await;
+            return answer(reader, (id, tenant), call, &result).await;
         }
         api::Action::Script {
             call,
             script,
             answers,
-        } => return follow(context, (id, tenant), call, (script, answers)).await,
+        } => return follow(reader, (id, tenant), call, (script, answers)).await,
         api::Action::Note { call, text } => (call, None, Some(text)),
         api::Action::Outcome {
             call,
@@ -189,9 +143,9 @@ pub(crate) async fn write(
         _ => return Ok(()),
     };
     let call = call_named(call)?;
-    permit_talk(context, call).await?;
+    reader.permit_talk(call)?;
     let agent = own_agent();
-    let note = note_on(context, call, note).await?;
+    let note = note_on(reader, call, note)?;
     let has_note = note.is_some();
     let is_outcome = outcome.is_some();
     let action = match outcome {
@@ -209,31 +163,24 @@ pub(crate) async fn write(
     };
     let command = Command::Act { id, tenant, action };
     match (is_outcome, has_note) {
-        (false, _) => notes::typed(context, (call, Typed::Note), command).await,
-        (true, true) => notes::whole(context, (call, &[Typed::Note]), &command).await,
-        (true, false) => {
-            let given = commit(context, &command, limits::COMMIT_DEADLINE).await;
-            given.map(drop)
-        }
+        (false, _) => notes::typed(reader, (call, Typed::Note), command).await,
+        (true, true) => notes::whole(reader, (call, &[Typed::Note]), &command).await,
+        (true, false) => reader.commit(&command).await.map(drop),
     }
 }
 
 /// The note on a call as it is to be kept.
-async fn note_on(
-    context: &NodeContext,
-    call: CallId,
-    note: Option<String>,
-) -> Result<Option<String>, Refused> {
+fn note_on(reader: &Reader, call: CallId, note: Option<String>) -> Result<Option<String>, Refused> {
     let note = note.map(|text| notes::cleaned(&text)).transpose()?;
     match note {
-        Some(text) if text.contains(HIDDEN) => whole_note(context, call, text).await.map(Some),
+        Some(text) if text.contains(HIDDEN) => whole_note(reader, call, text).map(Some),
         note => Ok(note),
     }
 }
 
 /// Writes all that there is to say when a talk is over.
 async fn end_talk(
-    context: &Arc<NodeContext>,
+    reader: &Reader,
     (id, tenant): (String, TenantId),
     action: api::Action,
 ) -> Result<(), Refused> {
@@ -252,17 +199,17 @@ async fn end_talk(
     };
     let call = call_named(call)?;
     let offer = offer.map(|result| answer_named(&result)).transpose()?;
-    permit_talk(context, call).await?;
+    reader.permit_talk(call)?;
     let agent = own_agent();
     let case = match case {
         Some(wish) => {
-            let wish = whole_wish(context, call, *wish)?;
-            Some(cases::of_talk(context, wish).await?)
+            let wish = whole_wish(reader, call, *wish)?;
+            Some(cases::of_talk(reader, wish).await?)
         }
         None => None,
     };
     let next = match next {
-        Some(wish) => Some(tasks::next_call(context, call, *wish).await?),
+        Some(wish) => Some(tasks::next_call(reader, call, *wish)?),
         None => None,
     };
     if draft == Some(true) {
@@ -274,9 +221,9 @@ async fn end_talk(
             ));
         }
         let draft = TalkDraft { call, case, next };
-        return keep(context, (id, tenant), draft).await;
+        return keep(reader, (id, tenant), draft).await;
     }
-    let note = note_on(context, call, note).await?;
+    let note = note_on(reader, call, note)?;
     let has_draft = case.is_some() || next.is_some();
     let texts = [(Typed::Note, note.is_some()), (Typed::Draft, has_draft)];
     let replaced = texts.into_iter().filter(|(_, is_there)| *is_there);
@@ -292,12 +239,12 @@ async fn end_talk(
         agent,
     }));
     let command = Command::Crm { id, tenant, change };
-    notes::whole(context, (call, &replaced), &command).await
+    notes::whole(reader, (call, &replaced), &command).await
 }
 
 /// Keeps what an agent has begun to write about a talk.
 async fn keep(
-    context: &Arc<NodeContext>,
+    reader: &Reader,
     (id, tenant): (String, TenantId),
     draft: TalkDraft,
 ) -> Result<(), Refused> {
@@ -307,24 +254,18 @@ async fn keep(
     })?;
     let about = (draft.call, Typed::Draft);
     let change = CrmChange::Draft(agent, Box::new(draft));
-    notes::typed(context, about, Command::Crm { id, tenant, change }).await
+    notes::typed(reader, about, Command::Crm { id, tenant, change }).await
 }
 
 /// The wish for a case as its writer means it, who may have been shown only the ends of the numbers in it.
 fn whole_wish(
-    context: &NodeContext,
+    reader: &Reader,
     call: CallId,
     mut wish: api::CaseWish,
 ) -> Result<api::CaseWish, Refused> {
-    let mask = Bearer::present()?.mask;
-    let Some(own) = own_agent().filter(|_| !mask.is_open()) else {
-        return Ok(wish);
-    };
-    let draft = {
-        let state = context.state.read();
-        let mut rows = state.agents.values().filter(|row| row.id == own);
-        rows.find_map(view::desktop::draft_of)
-    };
+    let mask = &reader.mask;
+    let agent = reader.own_agent().filter(|_| !mask.is_open());
+    let draft = agent.and_then(|row| view::desktop::draft_of(&row));
     let before = draft.filter(|draft| draft.call == call.to_string());
     let before = before.and_then(|draft| draft.case);
     // The texts of another case are none of this one.
@@ -356,14 +297,14 @@ fn answer_named(result: &str) -> Result<OfferResult, Refused> {
 
 /// Notes how a customer has answered the offer on the card.
 async fn answer(
-    context: &Arc<NodeContext>,
+    reader: &Reader,
     (id, tenant): (String, TenantId),
     call: String,
     result: &str,
 ) -> Result<(), Refused> {
     let call = call_named(call)?;
     let result = answer_named(result)?;
-    permit_talk(context, call).await?;
+    reader.permit_talk(call)?;
     let agent = own_agent();
     let action = Action::Offer {
         call,
@@ -371,21 +312,20 @@ async fn answer(
         result,
     };
     let command = Command::Act { id, tenant, action };
-    let given = commit(context, &command, limits::COMMIT_DEADLINE).await;
-    given.map(drop)
+    reader.commit(&command).await.map(drop)
 }
 
 /// Notes which way a talk took through a script.
 async fn follow(
-    context: &Arc<NodeContext>,
+    reader: &Reader,
     (id, tenant): (String, TenantId),
     call: String,
     (guide, answers): (String, Vec<String>),
 ) -> Result<(), Refused> {
     let call = call_named(call)?;
-    permit_talk(context, call).await?;
-    let mask = Bearer::present()?.mask;
-    let site = context.state.read().site(&tenant).map(Arc::clone);
+    reader.permit_talk(call)?;
+    let mask = &reader.mask;
+    let site = reader.site().ok();
     let spec = site.as_ref().filter(|_| !mask.is_open());
     let spec = spec.and_then(|site| site.workplace.guides.get(&guide));
     // Somebody may have been shown only the ends of the numbers in an answer.
@@ -402,125 +342,27 @@ async fn follow(
         guide,
     };
     let command = Command::Act { id, tenant, action };
-    let given = commit(context, &command, limits::COMMIT_DEADLINE).await;
-    given.map(drop)
+    reader.commit(&command).await.map(drop)
 }
 
 /// A note as its writer means it, who may have been shown only the ends of the numbers in it.
-async fn whole_note(context: &NodeContext, call: CallId, text: String) -> Result<String, Refused> {
-    let bearer = Bearer::present()?;
-    if bearer.mask.is_open() {
+fn whole_note(reader: &Reader, call: CallId, text: String) -> Result<String, Refused> {
+    if reader.mask.is_open() {
         return Ok(text);
     }
-    let live = {
-        let state = context.state.read();
-        let row = state.calls.get(&call).filter(|row| !row.recorded);
-        row.map(|row| row.summary.clone())
-    };
-    let summary = match live {
-        Some(summary) => Some(summary),
-        None => {
-            let record = reading(context, move |rows| record_of(rows, call)).await?;
-            record.map(|record| record.summary)
-        }
-    };
-    let (own, by) = (own_agent(), bearer.name.as_str());
-    let before = summary.as_ref();
-    let before = before.and_then(|summary| summary.note_by(own.as_ref(), by));
-    Ok(bearer.mask.restored(&text, before.unwrap_or_default()))
-}
-
-/// Refuses somebody who would write about a talk that the own token does not show.
-pub(crate) async fn permit_talk(context: &NodeContext, call: CallId) -> Result<(), Refused> {
-    let bearer = Bearer::present()?;
-    let is_seen = {
-        let state = context.state.read();
-        match &bearer.scope {
-            AccessScope::Everything => true,
-            AccessScope::Agent(own, _) => {
-                let key = tenant(&state).map(|tenant| (tenant, own.clone()));
-                let agent = key.as_ref().and_then(|key| state.agents.get(key));
-                let is_hidden = agent.is_some_and(|agent| {
-                    agent
-                        .workplace
-                        .last
-                        .as_ref()
-                        .is_some_and(|last| last.call == call)
-                        && !bearer.scope.sees_last_call(&state, agent)
-                });
-                !is_hidden && key.is_some_and(|key| state.has_talk(&key, call))
-            }
-            AccessScope::Queues(..) | AccessScope::Client(_) => {
-                let name = call.to_string();
-                state.calls.contains_key(&call) && bearer.scope.sees(&state, Thing::Call(&name))
-            }
-        }
-    };
-    if is_seen {
-        return Ok(());
-    }
-    if let AccessScope::Agent(..) = bearer.scope {
-        let why = format!("may only update the current or previous call, not {call}");
-        return Err(context.forbid(&bearer, &why));
-    }
-    let record = reading(context, move |rows| record_of(rows, call)).await?;
-    if record.is_some_and(|record| bearer.scope.sees_record(&record)) {
-        return Ok(());
-    }
-    Err(context.forbid(&bearer, &format!("has no access to {call}")))
+    let (summary, agent) = (reader.talk(call)?.summary, reader.agent());
+    let before = summary.note_by(agent.as_ref(), &reader.name);
+    Ok(reader.mask.restored(&text, before.unwrap_or_default()))
 }
 
 /// Says which customer a call is with.
 pub(crate) async fn attach(
-    context: &NodeContext,
+    reader: &Reader,
     (id, tenant): (String, TenantId),
     (call, customer): (CallId, Option<CustomerId>),
 ) -> Result<(), Refused> {
-    permit_customer(context, call, customer.as_ref()).await?;
+    reader.permit_customer(call, customer.as_ref()).await?;
     let change = CrmChange::Attach { call, customer };
     let command = Command::Crm { id, tenant, change };
-    let given = commit(context, &command, limits::COMMIT_DEADLINE).await;
-    given.map(drop)
-}
-
-/// Limits the customers that an agent may attach to a call, because attaching reveals the screen pop.
-async fn permit_customer(
-    context: &NodeContext,
-    call: CallId,
-    customer: Option<&CustomerId>,
-) -> Result<(), Refused> {
-    let bearer = Bearer::present()?;
-    let AccessScope::Agent(..) = &bearer.scope else {
-        return Ok(());
-    };
-    let number = {
-        let state = context.state.read();
-        // Nobody judges again at the commit, so a call that is not known here yet is refused.
-        let row = state.calls.get(&call);
-        let row = row.ok_or_else(|| Refused::not_found(format!("live call {call}")))?;
-        let site = state.site(&row.tenant);
-        let number = site.and_then(|site| view::desktop::known_number(site, row));
-        number.map(|number| (row.tenant.clone(), number, row.client.clone()))
-    };
-    let Some(customer) = customer else {
-        return Ok(());
-    };
-    let same = match number {
-        Some((tenant, number, client)) => {
-            let same = reading(context, move |rows| customers_with(rows, &tenant, number));
-            let mut same = same.await?;
-            same.retain(|one| one.is_known_to(client.as_ref()));
-            same
-        }
-        None => Vec::new(),
-    };
-    if same.iter().any(|one| one.profile.id == *customer)
-        || lists::may_attach(context, call, customer).await?
-    {
-        return Ok(());
-    }
-    let why = format!(
-        "may only select customers matching the number of {call} or, once connected, its client"
-    );
-    Err(context.forbid(&bearer, &why))
+    reader.commit(&command).await.map(drop)
 }

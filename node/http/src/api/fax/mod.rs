@@ -2,29 +2,26 @@
 
 use axum::Json;
 use axum::body::{Body, to_bytes};
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use serde_json::json;
 use strowger_api as api;
 use strowger_api::ops::{FaxEnvelope, FaxQuery};
 use strowger_core::call::Caller;
-use strowger_core::conversation::{Content, Medium, MessageId, Outbound, Party, Sender, read};
+use strowger_core::conversation::{Content, Medium, Message, MessageId, Outbound, Party, Sender};
 use strowger_core::fax::{header, subject};
 use strowger_core::ids::{AccountId, QueueName};
 use strowger_core::pbx::dial_plan::{Destination, route};
-use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
 use strowger_dialplan::numbering;
 use strowger_fax::{Document, FaxError, Program};
 use strowger_platform::fault::{Fault, code};
 use strowger_service::commit::defect;
-use strowger_service::crm::customers::{desk, filled, reading};
+use strowger_service::crm::customers::filled;
 use strowger_service::error::Refused;
-use strowger_service::security::access_scope::Thing;
-use strowger_service::security::principal::Bearer;
-use strowger_service::{NodeContext, conversation};
+use strowger_service::reader::Reader;
 use tokio::sync::Semaphore;
 
-use super::conversation::{Shared, acting_agent, lists};
+use super::conversation::lists;
 use super::pbx::forwarding::as_written;
 use crate::limits;
 
@@ -38,63 +35,52 @@ routes! {
 /// Each conversion takes a core, and holds its document in memory.
 static CONVERSIONS: Semaphore = Semaphore::const_new(2);
 
-pub async fn lines(State(context): Shared) -> Result<Json<Vec<api::FaxLine>>, Refused> {
-    let Ok((_, site)) = desk(&context) else {
-        return Ok(Json(Vec::new()));
-    };
+pub async fn lines(reader: Reader) -> Result<Json<Vec<api::FaxLine>>, Refused> {
+    let site = reader.site().unwrap_or_default();
     let line = |name: &str| api::FaxLine {
         name: name.to_owned(),
         number: site.fax_number(name).cloned(),
     };
     Ok(Json(
-        usable_lines(&context, &Bearer::present()?, &site)
-            .into_iter()
-            .map(line)
-            .collect(),
+        usable_lines(&reader, &site).into_iter().map(line).collect(),
     ))
 }
 
 pub async fn list(
-    State(context): Shared,
+    reader: Reader,
     Query(page): Query<FaxQuery>,
 ) -> Result<Json<Vec<api::Fax>>, Refused> {
     let filter =
         json!({ "state": "all", "channel": "fax", "before": page.after, "limit": page.limit });
     let filter = serde_json::from_value(filter).map_err(|error| Refused(defect(&error)))?;
-    let Json(found) = lists::list(State(context.clone()), Query(filter)).await?;
-    reading(&context, move |rows| {
-        Json(
-            found
-                .into_iter()
-                .filter_map(|one| view(rows, one))
-                .collect(),
-        )
-    })
-    .await
+    let Json(found) = lists::list(reader.clone(), Query(filter)).await?;
+    reader
+        .blocking(move |reader| {
+            Json(
+                found
+                    .into_iter()
+                    .filter_map(|one| view(reader, one))
+                    .collect(),
+            )
+        })
+        .await
 }
 
-pub async fn show(
-    State(context): Shared,
-    Path(id): Path<String>,
-) -> Result<Json<api::Fax>, Refused> {
-    let Json(found) = super::conversation::show(State(context.clone()), Path(id.clone())).await?;
-    let fax = reading(&context, move |rows| view(rows, found)).await?;
+pub async fn show(reader: Reader, Path(id): Path<String>) -> Result<Json<api::Fax>, Refused> {
+    let fax = view(&reader, reader.conversation(&reader.find(&id)?));
     fax.map(Json)
         .ok_or_else(|| Refused::not_found(format!("fax {id}")))
 }
 
 pub async fn send(
-    State(context): Shared,
+    reader: Reader,
     Query(envelope): Query<FaxEnvelope>,
     body: Body,
 ) -> Result<Json<api::Fax>, Refused> {
-    let (bearer, (_, site)) = (Bearer::present()?, desk(&context)?);
-    context.count_change(&bearer)?;
-    let line = choose_line(
-        &usable_lines(&context, &bearer, &site),
-        filled(envelope.line),
-    )?;
-    let (dial, address) = recipient(&context, &bearer, &site, envelope.to).await?;
+    let site = reader.site()?;
+    reader.count_change()?;
+    let line = choose_line(&usable_lines(&reader, &site), filled(envelope.line))?;
+    let (dial, address) = recipient(&reader, &site, envelope.to).await?;
     let document = convert(body).await?;
     let mut content = Content::default();
     content.headers.extend([
@@ -102,10 +88,14 @@ pub async fn send(
         (header::PAGES.to_owned(), document.pages.to_string()),
     ]);
     content.attachments.push(
-        conversation::upload(&context, None, "fax.pdf", "application/pdf", &document.pdf).await?,
+        reader
+            .upload(None, "fax.pdf", "application/pdf", &document.pdf)
+            .await?,
     );
     content.attachments.push(
-        conversation::upload(&context, None, "fax.tiff", "image/tiff", &document.tiff).await?,
+        reader
+            .upload(None, "fax.tiff", "image/tiff", &document.tiff)
+            .await?,
     );
     let fax = Outbound {
         account: AccountId::new(Medium::Fax, &line),
@@ -115,28 +105,18 @@ pub async fn send(
         },
         subject: subject(document.pages),
         content,
-        sender: Sender::Agent(super::conversation::messages::author(&bearer)),
+        sender: Sender::Agent(super::conversation::messages::author(&reader)),
         ..Outbound::default()
     };
-    let id = conversation::start(&context, fax)
-        .await?
-        .message
-        .conversation;
-    show(State(context), Path(id.to_string())).await
+    let id = reader.send(fax).await?.id.conversation;
+    show(reader, Path(id.to_string())).await
 }
 
 /// A line without a queue is only for tokens without a scope.
-fn usable_lines<'s>(context: &NodeContext, bearer: &Bearer, site: &'s Site) -> Vec<&'s str> {
-    let state = context.state.read();
-    let agent = acting_agent(bearer).and_then(|id| state.agents.get(&(site.tenant.clone(), id)));
-    let is_own = |queue: &QueueName| match agent {
-        Some(agent) => agent
-            .queues(site.agents.get(&agent.id))
-            .any(|own| own == queue),
-        None => bearer.scope.sees(&state, Thing::Queue(queue.as_str())),
-    };
+fn usable_lines<'s>(reader: &Reader, site: &'s Site) -> Vec<&'s str> {
+    let is_own = |queue: &QueueName| reader.works_for(site, queue);
     let usable = site.faxes.iter().filter(|(_, spec)| {
-        bearer.scope.is_everything() || spec.queue.as_ref().is_some_and(is_own)
+        reader.scope.is_everything() || spec.queue.as_ref().is_some_and(is_own)
     });
     usable.map(|(name, _)| name.as_str()).collect()
 }
@@ -158,12 +138,7 @@ fn choose_line(usable: &[&str], name: Option<String>) -> Result<String, Refused>
 }
 
 /// The number to dial, and the recipient's address.
-async fn recipient(
-    context: &NodeContext,
-    bearer: &Bearer,
-    site: &Site,
-    to: String,
-) -> Result<(String, String), Refused> {
+async fn recipient(reader: &Reader, site: &Site, to: String) -> Result<(String, String), Refused> {
     // An unescaped plus sign in a query arrives as a space, and the rest would be another number.
     let Some(digits) = numbering::plain(&to)
         .filter(|_| to.len() <= limits::USER_BYTES_MAX && !to.starts_with(' '))
@@ -173,7 +148,7 @@ async fn recipient(
             "use a number such as +4930555010; in a URL, write + as %2B",
         ));
     };
-    let dialled = as_written(context, vec![digits]).await.concat();
+    let dialled = as_written(reader, vec![digits]).await.concat();
     let why = match route(site, |_| true, &Caller::at_extension("".into()), &dialled) {
         Destination::Trunk { to, number } => {
             return Ok((
@@ -182,7 +157,7 @@ async fn recipient(
                     .map_or(number, |number| number.to_string()),
             ));
         }
-        Destination::Extension(extension) if !bearer.scope.is_clients() => {
+        Destination::Extension(extension) if !reader.scope.is_clients() => {
             return Ok((extension.to_string(), extension.to_string()));
         }
         Destination::Refused(_) | Destination::Extension(_) => "no outbound route matches it",
@@ -218,14 +193,11 @@ async fn convert(body: Body) -> Result<Document, Refused> {
     })
 }
 
-fn view(rows: &dyn RowsRead, conversation: api::Conversation) -> Option<api::Fax> {
-    let message = read::message(
-        rows,
-        MessageId {
-            conversation: conversation.id.parse().ok()?,
-            seq: 1,
-        },
-    )?;
+fn view(reader: &Reader, conversation: api::Conversation) -> Option<api::Fax> {
+    let message = reader.row::<Message>(MessageId {
+        conversation: conversation.id.parse().ok()?,
+        seq: 1,
+    })?;
     let field = |name: &str| message.content.headers.get(name).cloned();
     let partial = field(header::PARTIAL);
     Some(api::Fax {

@@ -4,21 +4,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::FlowTestQuery;
 use strowger_core::ids::{FlowName, HoursName, MenuName};
 use strowger_core::ivr::flow::bot::BotReport;
-use strowger_service::NodeContext;
 use strowger_service::error::Refused;
+use strowger_service::named::One;
+use strowger_service::reader::Unscoped;
 use strowger_service::view::pbx::route::HoursAt;
 use strowger_site::walk::Walker;
 
 use super::lookups;
-use crate::api::pbx::route_test::{site_in_force, time_asked};
-
-type Shared = State<Arc<NodeContext>>;
-type One<T> = Result<Json<T>, Refused>;
+use crate::api::pbx::route_test::time_asked;
 
 fn bot_report(query: &FlowTestQuery) -> Result<BotReport, Refused> {
     let result = query.bot.as_deref().unwrap_or("completed");
@@ -45,8 +43,11 @@ fn bot_report(query: &FlowTestQuery) -> Result<BotReport, Refused> {
     Ok(report)
 }
 
-pub async fn flow(State(context): Shared, Query(walk): Query<FlowTestQuery>) -> One<api::FlowTest> {
-    let (site, zone) = site_in_force(&context)?;
+pub async fn flow(
+    Unscoped(context): Unscoped,
+    Query(walk): Query<FlowTestQuery>,
+) -> One<api::FlowTest> {
+    let (site, zone) = (context.site()?, context.zone());
     let at = time_asked(&context, walk.at.as_ref(), &zone)?;
     let script = strowger_site::walk::named(&site, &walk.name).ok_or_else(|| {
         let menus = site.menus.keys().map(MenuName::as_str);

@@ -1,23 +1,23 @@
 //! Tries what flows look up.
 
-use std::sync::Arc;
 use std::time::Instant;
 
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::LookupQuery;
 use strowger_core::ids::{LookUpName, TenantId};
 use strowger_core::ivr::flow::MenuAnswer;
 use strowger_core::limits::LOOK_UP_KEY_BYTES;
 use strowger_service::error::Refused;
+use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, tenant};
 use strowger_site::walk::Asked;
 
 use crate::limits;
 
 pub async fn test(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Query(wanted): Query<LookupQuery>,
 ) -> Result<Json<api::LookUpTest>, Refused> {
     if !(1..=LOOK_UP_KEY_BYTES).contains(&wanted.key.len()) {
@@ -33,11 +33,9 @@ pub async fn test(
         _ => None,
     };
     let tested = tested.ok_or_else(|| {
-        let state = context.state.read();
-        let site = strowger_service::tenant(&state).and_then(|tenant| state.site(&tenant));
-        let known = site.into_iter().flat_map(|site| site.look_ups.keys());
-        let known: Vec<&str> = known.map(LookUpName::as_str).collect();
-        Refused::unknown("lookup", &wanted.name, known.into_iter())
+        let site = context.site().unwrap_or_default();
+        let known = site.look_ups.keys().map(LookUpName::as_str);
+        Refused::unknown("lookup", &wanted.name, known)
     })?;
     Ok(Json(tested))
 }

@@ -1,9 +1,7 @@
 //! Texts as callers hear them: as a file, or at a phone.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api as api;
@@ -12,15 +10,14 @@ use strowger_core::ids::Extension;
 use strowger_core::ivr::text::{SpokenPart, SpokenText};
 use strowger_core::ivr::value::ValueKind;
 use strowger_core::state::command::Dial;
+use strowger_service::NodeContext;
 use strowger_service::error::{Body, Refused};
-use strowger_service::{NodeContext, tenant};
+use strowger_service::reader::Reader;
 use strowger_speech::tts::of_site::SiteVoice;
 use strowger_speech::tts::{Utterance, is_voice};
 
 use crate::api::call::dial::ring;
 use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 
 /// A voice for the texts of a site that is to be applied.
 pub(crate) fn site_voice(context: &NodeContext) -> SiteVoice {
@@ -30,7 +27,7 @@ pub(crate) fn site_voice(context: &NodeContext) -> SiteVoice {
 
 /// A text in the voice that was asked for, or in that of the site.
 pub(crate) fn utterance(
-    context: &NodeContext,
+    reader: &Reader,
     text: &str,
     voice: Option<String>,
 ) -> Result<Utterance, Refused> {
@@ -54,36 +51,26 @@ pub(crate) fn utterance(
         let what = "invalid TTS voice name";
         return Err(Refused::bad_request(what, "use a name such as en-gb"));
     }
-    let of_site = || {
-        let state = context.state.read();
-        let site = state.sites.values().next();
-        site.and_then(|row| row.site.voice.clone())
-    };
-    let voice = voice.or_else(of_site);
+    let voice = voice.or_else(|| reader.site().ok()?.voice.clone());
     Ok(Utterance::new(voice.as_deref(), text))
 }
 
-pub async fn hear(
-    State(context): Shared,
-    Query(asked): Query<TtsQuery>,
-) -> Result<Response, Refused> {
-    let utterance = utterance(&context, &asked.text, asked.voice)?;
-    let voices = context.gauges.voices();
+pub async fn hear(reader: Reader, Query(asked): Query<TtsQuery>) -> Result<Response, Refused> {
+    let utterance = utterance(&reader, &asked.text, asked.voice)?;
+    let voices = reader.voices();
     let spoken = voices.speak(&utterance, limits::TEXT_SPOKEN).await;
     let clip = spoken.map_err(|why| why.fault(&utterance.text))?;
     Ok(([(header::CONTENT_TYPE, "audio/wav")], clip.to_wav()).into_response())
 }
 
 pub async fn play(
-    State(context): Shared,
+    reader: Reader,
     Body(wish): Body<api::SayWish>,
 ) -> Result<Json<serde_json::Value>, Refused> {
-    let tenant = tenant(&context.state.read());
-    let tenant =
-        tenant.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
-    let utterance = utterance(&context, &wish.text, wish.voice)?;
+    let tenant = reader.site()?.tenant.clone();
+    let utterance = utterance(&reader, &wish.text, wish.voice)?;
     // The node that calls the phone may be another one, and gets the sound as well.
-    let voices = context.gauges.voices();
+    let voices = reader.voices();
     let spoken = voices.speak_for_all(&utterance, limits::TEXT_SPOKEN).await;
     spoken.map_err(|why| why.fault(&utterance.text))?;
     let text = SpokenText {
@@ -101,5 +88,5 @@ pub async fn play(
         says: Some(text),
         data: Default::default(),
     };
-    ring(&context, tenant, wish).await
+    ring(&reader, tenant, wish).await
 }

@@ -1,18 +1,16 @@
 //! A backup, as a body that is read while it is taken.
 
-use std::sync::Arc;
-
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use strowger_api::ops::BackupQuery;
 use strowger_platform::fault::code;
-use strowger_service::NodeContext;
 use strowger_service::commit::note;
 use strowger_service::error::Refused;
+use strowger_service::reader::Unscoped;
 
 pub async fn take(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Query(contents): Query<BackupQuery>,
 ) -> Result<Response, Refused> {
     let body = strowger_backup::stream(&context, contents.recordings).await?;

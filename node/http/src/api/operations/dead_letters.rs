@@ -1,24 +1,19 @@
 //! The dead-letter list: reading, resending and discarding.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use serde_json::{Value, json};
 use strowger_api as api;
 use strowger_core::limits::OWED_WRITTEN;
 use strowger_core::operations::dead_letter::{DeadLetterChange, DeadLetterRow};
 use strowger_core::state::command::{Command, Refusal};
 use strowger_service::NodeContext;
-use strowger_service::commit::{applied, commit};
+use strowger_service::commit::applied;
 use strowger_service::error::Refused;
+use strowger_service::reader::Unscoped;
 use strowger_service::view::operations::dead_letters::{dead_letter, id};
 
-use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
-
-pub async fn list(State(context): Shared) -> Json<Vec<api::DeadLetter>> {
+pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::DeadLetter>> {
     Json(
         context
             .state
@@ -31,7 +26,7 @@ pub async fn list(State(context): Shared) -> Json<Vec<api::DeadLetter>> {
 }
 
 pub async fn resend(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(selector): Path<String>,
 ) -> Result<Json<Value>, Refused> {
     let selected = select(&context, &selector)?;
@@ -50,7 +45,7 @@ pub async fn resend(
 }
 
 pub async fn discard(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(selector): Path<String>,
 ) -> Result<Json<Value>, Refused> {
     let selected = select(&context, &selector)?;
@@ -90,7 +85,7 @@ async fn change(
 ) -> Result<Json<Value>, Refused> {
     for batch in rows.chunks(OWED_WRITTEN) {
         let command = Command::DeadLetters(change(batch.iter().map(|row| row.id).collect()));
-        commit(context, &command, limits::COMMIT_DEADLINE).await?;
+        context.commit(&command).await?;
     }
     Ok(Json(json!({ "count": rows.len() })))
 }

@@ -10,8 +10,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::extract::Query;
 use axum::extract::ws::{CloseFrame, Message, WebSocket, WebSocketUpgrade};
-use axum::extract::{Query, State};
 use axum::response::Response;
 use strowger_api as api;
 use strowger_api::ops::EventQuery;
@@ -25,6 +25,7 @@ use strowger_platform::fault::{Fault, code};
 use strowger_platform::masking::Mask;
 use strowger_service::call::cdr_search;
 use strowger_service::error::Refused;
+use strowger_service::reader::Bypass;
 use strowger_service::security::access_scope::{AccessScope, Watch, event_id};
 use strowger_service::security::principal::Bearer;
 use strowger_service::{NodeContext, view};
@@ -72,7 +73,7 @@ fn start(from: Option<&str>) -> Option<Start> {
 
 /// Connects a reader.
 pub async fn connect(
-    State(context): State<Arc<NodeContext>>,
+    Bypass(context): Bypass,
     Query(from): Query<EventQuery>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response, Refused> {

@@ -1,15 +1,15 @@
 //! Whether the process runs, whether the node is ready, and its metrics.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use axum::extract::{ConnectInfo, State};
+use axum::extract::ConnectInfo;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use serde_json::json;
 use strowger_platform::fault::code;
 use strowger_platform::{bootstrap, memory};
 use strowger_service::error::Refused;
+use strowger_service::reader::Bypass;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::{NodeContext, view};
 use strowger_statistics::Of;
@@ -17,9 +17,7 @@ use strowger_statistics::Of;
 use crate::api::listen::Peer;
 use crate::metrics::{Readings, text};
 
-type Shared = State<Arc<NodeContext>>;
-
-pub async fn live(State(context): Shared) -> impl IntoResponse {
+pub async fn live(Bypass(context): Bypass) -> impl IntoResponse {
     let crashing = strowger_supervisor::tasks()
         .into_iter()
         .filter(|(_, status)| status.is_down())
@@ -43,7 +41,7 @@ pub async fn live(State(context): Shared) -> impl IntoResponse {
 }
 
 pub async fn files(
-    State(context): Shared,
+    Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
 ) -> Result<impl IntoResponse, Refused> {
     let data = context.gauges.data().filter(|_| peer.0.ip().is_loopback());
@@ -65,7 +63,7 @@ fn notes(context: &NodeContext) -> Vec<String> {
 }
 
 pub async fn ready(
-    State(context): Shared,
+    Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
 ) -> impl IntoResponse {
     let why = context.unready();
@@ -82,7 +80,7 @@ pub async fn ready(
     (status, axum::Json(answer))
 }
 
-pub async fn metrics(State(context): Shared) -> impl IntoResponse {
+pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
     let cluster = context.cluster.figures();
     let now = context.now();
     let (alarms, members) = (

@@ -1,23 +1,19 @@
 //! Outbound work that is held after a restore: listing, resuming and discarding.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::operations::restore_hold::{HeldWork, RestoreHoldChange};
 use strowger_core::state::command::Command;
 use strowger_service::NodeContext;
-use strowger_service::commit::{applied, commit};
+use strowger_service::commit::applied;
 use strowger_service::error::Refused;
+use strowger_service::reader::Unscoped;
 use strowger_service::view::operations::restore_hold::held;
 
-use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 type Holds = Json<Vec<api::RestoreHold>>;
 
-pub async fn list_holds(State(context): Shared) -> Holds {
+pub async fn list_holds(Unscoped(context): Unscoped) -> Holds {
     let state = context.state.read();
     Json(
         state
@@ -30,13 +26,16 @@ pub async fn list_holds(State(context): Shared) -> Holds {
     )
 }
 
-pub async fn resume_hold(State(context): Shared, Path(id): Path<String>) -> Result<Holds, Refused> {
+pub async fn resume_hold(
+    Unscoped(context): Unscoped,
+    Path(id): Path<String>,
+) -> Result<Holds, Refused> {
     let items = select(&context, &id)?;
     release(&context, &items, RestoreHoldChange::Resume(items.clone())).await
 }
 
 pub async fn discard_hold(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(id): Path<String>,
 ) -> Result<Holds, Refused> {
     let items = select(&context, &id)?;
@@ -77,12 +76,7 @@ async fn release(
         .map(|work| held(&context.state.read(), work))
         .collect();
     if !items.is_empty() {
-        commit(
-            context,
-            &Command::RestoreHold(change),
-            limits::COMMIT_DEADLINE,
-        )
-        .await?;
+        context.commit(&Command::RestoreHold(change)).await?;
         applied(context, |state| {
             !items
                 .iter()

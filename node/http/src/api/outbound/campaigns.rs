@@ -1,9 +1,7 @@
 //! Campaigns: their figures, a trial of their rules, pauses, and lists of people who are to be called.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::CampaignTestQuery;
@@ -13,6 +11,7 @@ use strowger_core::crm::customer::Customer;
 use strowger_core::crm::rules::customers::{customers_with, read_customer};
 use strowger_core::ids::{AgentId, CampaignName, CustomerId};
 use strowger_core::limits::TASKS_PER_COMMAND;
+use strowger_core::outbound::campaign::CampaignRow;
 use strowger_core::outbound::recipient::{APPOINTMENT, EMAIL, TaskData};
 use strowger_core::outbound::task::NewTask;
 use strowger_core::ports::RowsRead;
@@ -21,16 +20,15 @@ use strowger_core::state::command::{CrmChange, Reply, TaskBatch, TaskChange, Tas
 use strowger_core::time::TimeMs;
 use strowger_dialplan::phone;
 use strowger_platform::masking::HIDDEN;
-use strowger_service::commit::{applied, unexpected};
-use strowger_service::crm::customers::{desk, filled, propose, reading};
+use strowger_service::commit::unexpected;
+use strowger_service::crm::customers::{filled, propose, reading};
 use strowger_service::error::{Body, Refused};
 use strowger_service::outbound::campaign_rule::{Look, Most, Portion};
+use strowger_service::reader::{Reader, Unscoped};
 use strowger_service::security::principal::{Bearer, scope};
-use strowger_service::{NodeContext, view};
+use strowger_service::view;
 
 use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 
 /// The campaign with this name, if the bearer of the present request sees it.
 pub(crate) fn seen(site: &Site, name: &str) -> Result<CampaignName, Refused> {
@@ -45,64 +43,31 @@ pub(crate) fn seen(site: &Site, name: &str) -> Result<CampaignName, Refused> {
     })
 }
 
-pub async fn list(State(context): Shared) -> Result<Json<Vec<api::Campaign>>, Refused> {
-    let (_, site) = desk(&context)?;
-    let own = scope();
-    let mut all: Vec<_> = site.records.campaigns.iter().collect();
-    all.retain(|(name, _)| own.sees_campaign(&site, name));
-    all.sort_by_key(|(_, spec)| spec.place);
-    let shown: Vec<api::Campaign> = {
-        let state = context.state.read();
-        let shown = all
-            .into_iter()
-            .map(|one| view::outbound::tasks::campaign(&state, &site, one));
-        shown.collect()
-    };
-    told(&context, shown).await.map(Json)
-}
-
-/// Campaigns with those tasks apart whose time is still to come: stored rows say which.
-async fn told(
-    context: &NodeContext,
-    mut campaigns: Vec<api::Campaign>,
-) -> Result<Vec<api::Campaign>, Refused> {
-    let ((tenant, _), now) = (desk(context)?, context.now());
-    let counting = reading(context, move |rows| {
-        for campaign in &mut campaigns {
-            view::outbound::tasks::take_later_out(rows, (&tenant, now), campaign);
-        }
-        campaigns
-    });
-    counting.await
+pub async fn list(reader: Reader) -> Result<Json<Vec<api::Campaign>>, Refused> {
+    reader.campaigns(None).await.map(Json)
 }
 
 pub async fn show(
-    State(context): Shared,
+    reader: Reader,
     Path(name): Path<String>,
 ) -> Result<Json<api::Campaign>, Refused> {
-    shown(&context, &name).await
+    shown(&reader, &name).await
 }
 
-async fn shown(context: &NodeContext, name: &str) -> Result<Json<api::Campaign>, Refused> {
-    let (_, site) = desk(context)?;
+async fn shown(reader: &Reader, name: &str) -> Result<Json<api::Campaign>, Refused> {
+    let site = reader.site()?;
     let name = seen(&site, name)?;
-    let spec = site.campaign(&name);
-    let spec = spec.ok_or_else(|| Refused::not_found(format!("campaign {name}")))?;
-    let shown = {
-        let state = context.state.read();
-        view::outbound::tasks::campaign(&state, &site, (&name, spec))
-    };
-    let told = told(context, vec![shown]).await?.pop();
+    let told = reader.campaigns(Some(&name)).await?.pop();
     told.map(Json)
         .ok_or_else(|| Refused::not_found(format!("campaign {name}")))
 }
 
 pub async fn trial(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(name): Path<String>,
     Query(trial): Query<CampaignTestQuery>,
 ) -> Result<Json<api::CampaignTrial>, Refused> {
-    let (_, site) = desk(&context)?;
+    let site = context.site()?;
     let name = seen(&site, &name)?;
     let (now, mask) = (context.now(), Bearer::present()?.mask);
     let after = filled(trial.after).map(|text| customer_at(&text));
@@ -160,39 +125,38 @@ fn tried(portion: &Portion, hides_names: bool) -> api::CampaignTrial {
 }
 
 pub async fn pause(
-    State(context): Shared,
+    reader: Reader,
     Path(name): Path<String>,
 ) -> Result<Json<api::Campaign>, Refused> {
-    turn(&context, &name, true).await
+    turn(&reader, &name, true).await
 }
 
 pub async fn resume(
-    State(context): Shared,
+    reader: Reader,
     Path(name): Path<String>,
 ) -> Result<Json<api::Campaign>, Refused> {
-    turn(&context, &name, false).await
+    turn(&reader, &name, false).await
 }
 
-async fn turn(context: &NodeContext, name: &str, on: bool) -> Result<Json<api::Campaign>, Refused> {
-    let (tenant, site) = desk(context)?;
+async fn turn(reader: &Reader, name: &str, on: bool) -> Result<Json<api::Campaign>, Refused> {
+    let (tenant, site) = (reader.tenant(), reader.site()?);
     let campaign = seen(&site, name)?;
     let key = (tenant, campaign.clone());
     let change = TaskChange::Pause { campaign, on };
-    propose(context, None, CrmChange::Task(change)).await?;
-    applied(context, |state| {
-        let row = state.campaigns.get(&key);
-        row.is_some_and(|row| row.is_paused) == on
-    })
-    .await;
-    shown(context, name).await
+    reader.propose(None, CrmChange::Task(change)).await?;
+    let is_paused = |row: &CampaignRow| row.is_paused;
+    reader
+        .applied(&key, |row| row.is_some_and(is_paused) == on)
+        .await;
+    shown(reader, name).await
 }
 
 pub async fn import(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(name): Path<String>,
     Body(upload): Body<api::TaskUpload>,
 ) -> Result<Json<api::TasksTaken>, Refused> {
-    let (_, site) = desk(&context)?;
+    let site = context.site()?;
     let campaign = seen(&site, &name)?;
     if upload.rows.len() > limits::PAGE_MAX {
         let next = "send at most 1,000 rows per request";

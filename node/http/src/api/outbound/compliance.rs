@@ -1,36 +1,26 @@
 //! The compliance report of a predictive campaign.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::ComplianceQuery;
-use strowger_core::ids::CampaignName;
-use strowger_core::outbound::compliance::read_compliance;
-use strowger_service::crm::customers::{desk, reading};
+use strowger_core::outbound::campaign::CampaignRow;
 use strowger_service::error::Refused;
-use strowger_service::security::access_scope::AccessScope;
-use strowger_service::security::principal::scope;
-use strowger_service::{NodeContext, view};
+use strowger_service::reader::Reader;
 
 use super::campaigns::seen;
 
 pub async fn compliance_report(
-    State(context): State<Arc<NodeContext>>,
+    reader: Reader,
     Path(name): Path<String>,
     Query(grouping): Query<ComplianceQuery>,
 ) -> Result<Json<Vec<api::Compliance>>, Refused> {
-    let (tenant, site) = desk(&context)?;
-    let campaign = (tenant, CampaignName::from(name.as_str()));
-    // The report outlives its campaign, but then no queue or client says who else may see it.
-    let has_records = context.state.read().campaigns.contains_key(&campaign);
-    if !has_records || !matches!(scope(), AccessScope::Everything) {
-        seen(&site, &name)?;
+    let row = reader.get::<CampaignRow>(&(reader.tenant(), name.as_str().into()));
+    // The report outlives its campaign, but only for principals without a scope.
+    if row.is_none() {
+        seen(&*reader.site()?, &name)?;
     }
-    let days = reading(&context, move |rows| read_compliance(rows, &campaign)).await?;
-    Ok(Json(view::outbound::dialer::compliance(
-        &days,
-        grouping.daily == Some(true),
-    )))
+    let report =
+        reader.blocking(move |reader| reader.compliance(row, grouping.daily == Some(true)));
+    report.await.map(Json)
 }

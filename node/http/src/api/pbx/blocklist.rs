@@ -1,31 +1,25 @@
 //! The caller blocklist.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use serde_json::{Value, json};
 use strowger_api as api;
 use strowger_core::pbx::blocklist::{ANONYMOUS, BlockRow};
 use strowger_core::site::Site;
 use strowger_core::state::command::Command;
 use strowger_dialplan::numbering;
-use strowger_platform::fault::{Fault, code};
-use strowger_service::NodeContext;
-use strowger_service::commit::{WORDS_MAX, applied, commit};
+use strowger_service::commit::{WORDS_MAX, applied};
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::{Bearer, about};
 use strowger_service::view::pbx::blocklist::blocked_caller;
-
-use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 
 /// Caller patterns in one request, so that its log entry does not delay calls.
 const PATTERNS_MAX: usize = 1_000;
 
-pub async fn list(State(context): Shared) -> Json<Vec<api::BlockedCaller>> {
+pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::BlockedCaller>> {
     Json(
         context
             .state
@@ -38,10 +32,10 @@ pub async fn list(State(context): Shared) -> Json<Vec<api::BlockedCaller>> {
 }
 
 pub async fn add(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Body(new): Body<api::NewBlock>,
 ) -> Result<Json<Vec<api::BlockedCaller>>, Refused> {
-    let site = level_2_site(&context, "the blocklist")?;
+    let site = context.level_2_site("the blocklist")?;
     let patterns = Vec::from_iter(patterns(&site, &new.callers)?);
     if patterns.is_empty() {
         return Err(Refused::bad_request(
@@ -74,12 +68,7 @@ pub async fn add(
         calls: 0,
     };
     let entries: Vec<BlockRow> = patterns.into_iter().map(entry).collect();
-    commit(
-        &context,
-        &Command::Block(entries.clone()),
-        limits::COMMIT_DEADLINE,
-    )
-    .await?;
+    context.commit(&Command::Block(entries.clone())).await?;
     applied(&context, |state| {
         keys.iter().all(|key| {
             state
@@ -98,10 +87,10 @@ pub async fn add(
 }
 
 pub async fn remove(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(caller): Path<String>,
 ) -> Result<Json<Value>, Refused> {
-    let site = level_2_site(&context, "the blocklist")?;
+    let site = context.level_2_site("the blocklist")?;
     // The site's numbering may have changed since the entry was added.
     let is_listed = context
         .state
@@ -114,29 +103,11 @@ pub async fn remove(
         pattern(&site, &caller)?
     };
     let key = BlockRow::key_of(&site.tenant, &caller);
-    commit(
-        &context,
-        &Command::Unblock(site.tenant.clone(), caller),
-        limits::COMMIT_DEADLINE,
-    )
-    .await?;
+    context
+        .commit(&Command::Unblock(site.tenant.clone(), caller))
+        .await?;
     applied(&context, |state| !state.blocklist.contains_key(&key)).await;
     Ok(Json(json!({ "caller": key.1 })))
-}
-
-/// The active site, for a feature that needs feature level 2.
-pub(crate) fn level_2_site(context: &NodeContext, feature: &str) -> Result<Arc<Site>, Refused> {
-    let state = context.state.read();
-    if !state.has_level(2) {
-        let what = format!("{feature} requires feature level 2, which is not active yet");
-        return Err(Refused(Fault::new(
-            code::REFUSED,
-            what,
-            "upgrade all nodes first",
-        )));
-    }
-    let site = state.sites.values().next().map(|row| Arc::clone(&row.site));
-    site.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))
 }
 
 /// Normalises caller patterns.

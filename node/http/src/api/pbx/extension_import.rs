@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::body::Bytes;
+use axum::extract::Query;
 use axum::extract::rejection::BytesRejection;
-use axum::extract::{Query, State};
 use axum::http::{HeaderMap, header};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use strowger_api as api;
-use strowger_service::NodeContext;
 use strowger_service::commit::defect;
 use strowger_service::error::Refused;
+use strowger_service::reader::Unscoped;
 use strowger_site::SiteRead;
 use strowger_site::import::import as merged;
 use strowger_site::sheet::Sheet;
@@ -29,7 +29,7 @@ pub struct Wish {
 }
 
 pub async fn import(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Query(wish): Query<Wish>,
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
@@ -38,9 +38,7 @@ pub async fn import(
         Refused::bad_request(error.body_text(), "import fewer extensions per request")
     })?;
     let wanted = wanted(&headers, wish, &body)?;
-    let row = context.state.read().sites.values().next().cloned();
-    let row =
-        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    let row = context.site_row()?;
     let (site, text) = (Arc::clone(&row.site), row.text.clone());
     let (dry_run, list_rejected) = (wanted.dry_run, wanted.list_rejected);
     let reading = tokio::task::spawn_blocking(move || {

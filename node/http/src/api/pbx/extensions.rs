@@ -1,20 +1,15 @@
 //! Extensions and their SIP registrations.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
-use strowger_service::error::Refused;
+use strowger_service::named::{One, one};
+use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, view};
 
-use crate::api::named::one;
 use crate::api::security::failed_logins;
 
-type Shared = State<Arc<NodeContext>>;
-type One<T> = Result<Json<T>, Refused>;
-
-pub async fn extensions(State(context): Shared) -> Json<Vec<api::ExtensionInfo>> {
+pub async fn extensions(Unscoped(context): Unscoped) -> Json<Vec<api::ExtensionInfo>> {
     Json(all_extensions(&context).await)
 }
 
@@ -29,13 +24,13 @@ async fn all_extensions(context: &NodeContext) -> Vec<api::ExtensionInfo> {
 }
 
 pub async fn extension(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(number): Path<String>,
 ) -> One<api::ExtensionInfo> {
     let list = all_extensions(&context).await;
     one(list, "extension", &number, |one| &one.extension)
 }
 
-pub async fn registrations(State(context): Shared) -> Json<Vec<api::Registration>> {
+pub async fn registrations(Unscoped(context): Unscoped) -> Json<Vec<api::Registration>> {
     Json(view::pbx::registrations(&context.state.read()))
 }

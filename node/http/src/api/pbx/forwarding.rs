@@ -1,21 +1,14 @@
 //! Numbers that commands name: written as people write them, and meant as if the extension
 //! concerned dialled them.
 
-use std::sync::Arc;
-
 use strowger_api::Action;
-use strowger_core::ids::Extension;
 use strowger_core::pbx::forwarding::{ForwardChange, ForwardWhen, ForwardWish};
-use strowger_core::security::access::Role;
-use strowger_core::security::extension_route::{ExtensionRoute, RouteSource};
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;
-use strowger_service::error::Refused;
-use strowger_service::security::principal::Bearer;
-use strowger_service::{NodeContext, tenant};
+use strowger_service::reader::Reader;
 
 /// The same command, with its numbers as the site writes them. Takes some time with a large site.
-pub async fn dialled(context: &NodeContext, mut action: Action) -> Action {
+pub async fn dialled(reader: &Reader, mut action: Action) -> Action {
     let Action::ExtensionForward {
         always,
         busy,
@@ -28,7 +21,7 @@ pub async fn dialled(context: &NodeContext, mut action: Action) -> Action {
     };
     let mut numbers = [always, busy, no_answer, unreachable];
     let given: Vec<String> = numbers.iter().filter_map(|one| (**one).clone()).collect();
-    let mut found = as_written(context, given).await.into_iter();
+    let mut found = as_written(reader, given).await.into_iter();
     for number in numbers.iter_mut().filter(|one| one.is_some()) {
         **number = found.next();
     }
@@ -36,12 +29,8 @@ pub async fn dialled(context: &NodeContext, mut action: Action) -> Action {
 }
 
 /// Numbers as the site writes them; without a site as they are.
-pub(crate) async fn as_written(context: &NodeContext, numbers: Vec<String>) -> Vec<String> {
-    let site = {
-        let state = context.state.read();
-        let tenant = tenant(&state);
-        tenant.and_then(|tenant| state.site(&tenant).map(Arc::clone))
-    };
+pub(crate) async fn as_written(reader: &Reader, numbers: Vec<String>) -> Vec<String> {
+    let site = reader.site().ok();
     let Some(site) = site.filter(|_| numbers.iter().any(|number| !number.is_empty())) else {
         return numbers;
     };
@@ -73,51 +62,4 @@ pub fn wish(anew: bool, to: [Option<String>; 4], no_answer_s: Option<u64>) -> Fo
         changes: changes.collect(),
         no_answer_ms: no_answer_s.map(|seconds| seconds.saturating_mul(1_000)),
     }
-}
-
-/// Refuses a forward that would make a route end at an external number, which only administrators may configure.
-pub fn permit(context: &NodeContext, action: &Action) -> Result<(), Refused> {
-    let Action::ExtensionForward {
-        extension,
-        always,
-        busy,
-        no_answer,
-        unreachable,
-        ..
-    } = action
-    else {
-        return Ok(());
-    };
-    let (bearer, extension) = (Bearer::present()?, Extension::from(extension.as_str()));
-    let state = context.state.read();
-    let Some(active) = state
-        .sites
-        .values()
-        .next()
-        .filter(|_| bearer.role != Role::Admin)
-    else {
-        return Ok(());
-    };
-    let chain = |by: &Extension, to: &str| state.forwarding_chain(&active.site, by, to);
-    let is_diverted = |route: &ExtensionRoute| {
-        let is_overflow =
-            bearer.role == Role::Supervisor && matches!(route.source, RouteSource::Queue(_));
-        (is_overflow || active.delegated_routes.contains(route))
-            && chain(&route.extension, route.extension.as_str())
-                .extensions
-                .contains(&extension)
-    };
-    let mut numbers = [always, busy, no_answer, unreachable].into_iter().flatten();
-    if numbers.any(|to| !to.is_empty() && chain(&extension, to).is_external)
-        && active.site.extension_routes().iter().any(is_diverted)
-    {
-        let why = format!(
-            "may not forward {extension} to an external number while a queue, number or IVR menu routes calls to it"
-        );
-        let mut refused = context.forbid(&bearer, &why);
-        "remove that destination, or ask an administrator for an `outside:` destination"
-            .clone_into(&mut refused.0.next);
-        return Err(refused);
-    }
-    Ok(())
 }

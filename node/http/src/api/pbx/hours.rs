@@ -1,42 +1,34 @@
 //! Business hours.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::ids::HoursName;
 use strowger_service::error::Refused;
-use strowger_service::{NodeContext, view};
+use strowger_service::named::{One, one};
+use strowger_service::reader::Unscoped;
+use strowger_service::view;
 
-use crate::api::named::one;
-
-type Shared = State<Arc<NodeContext>>;
-type One<T> = Result<Json<T>, Refused>;
-
-pub async fn all_hours(State(context): Shared) -> Json<Vec<api::Hours>> {
+pub async fn all_hours(Unscoped(context): Unscoped) -> Json<Vec<api::Hours>> {
     let now = context.now();
     Json(view::pbx::hours(&context.state.read(), now))
 }
 
-pub async fn hours(State(context): Shared, Path(name): Path<String>) -> One<api::Hours> {
+pub async fn hours(Unscoped(context): Unscoped, Path(name): Path<String>) -> One<api::Hours> {
     let now = context.now();
     let list = view::pbx::hours(&context.state.read(), now);
     one(list, "hours", &name, |hours| &hours.name)
 }
 
 pub async fn hours_day(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path((name, date)): Path<(String, String)>,
 ) -> One<api::HoursDay> {
     let day = date.parse::<jiff::civil::Date>().map_err(|_| {
         let what = format!("invalid date \"{date}\"");
         Refused::bad_request(what, "use a date such as 2027-01-01")
     })?;
-    let site = {
-        let state = context.state.read();
-        strowger_service::tenant(&state).and_then(|tenant| state.site(&tenant).cloned())
-    };
+    let site = context.site().ok();
     let spec = site.as_ref().and_then(|site| {
         let found = site.hours.iter().find(|(own, _)| own.as_str() == name);
         found.map(|(_, spec)| spec)

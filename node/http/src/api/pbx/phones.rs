@@ -1,11 +1,9 @@
 //! Phones that set themselves up: added, listed, removed, and allowed to fetch their password again.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::body::Bytes;
 use axum::extract::rejection::BytesRejection;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use axum::http::HeaderMap;
 use serde::Deserialize;
 use strowger_api as api;
@@ -14,16 +12,14 @@ use strowger_core::pbx::provisioning::{PhoneRow, PhoneSpec};
 use strowger_core::site::Site;
 use strowger_core::state::command::{Command, Reply};
 use strowger_service::NodeContext;
-use strowger_service::commit::{applied, commit, unexpected};
+use strowger_service::commit::{applied, unexpected};
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::Unscoped;
 use strowger_service::security::principal;
 use strowger_site::phones::{Ports, models, table};
 use strowger_site::sheet::Sheet;
 
 use super::extension_import::{as_csv, from_json};
-use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 
 /// The options of an import whose body is CSV. A JSON body has its own.
 #[derive(Debug, Default, Deserialize)]
@@ -33,7 +29,7 @@ pub struct Wish {
     dry_run: bool,
 }
 
-pub async fn list(State(context): Shared) -> Json<Vec<api::Phone>> {
+pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Phone>> {
     let ports = context.phone_files.ports();
     let state = context.state.read();
     let phones = state.phones.values();
@@ -42,17 +38,17 @@ pub async fn list(State(context): Shared) -> Json<Vec<api::Phone>> {
 }
 
 pub async fn show(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(mac): Path<String>,
 ) -> Result<Json<api::Phone>, Refused> {
     present(&context, mac_of(&mac)?)
 }
 
 pub async fn add(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Body(wish): Body<api::PhoneWish>,
 ) -> Result<Json<api::Phone>, Refused> {
-    let site = site(&context)?;
+    let site = context.site()?;
     let spec = table::read_wish(&site, wish);
     let spec = spec.map_err(|(what, next)| Refused::bad_request(what, &next))?;
     let mac = spec.mac;
@@ -63,7 +59,7 @@ pub async fn add(
 }
 
 pub async fn import(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Query(wish): Query<Wish>,
     headers: HeaderMap,
     body: Result<Bytes, BytesRejection>,
@@ -80,7 +76,7 @@ pub async fn import(
         },
         None => from_json(&body)?,
     };
-    let site = site(&context)?;
+    let site = context.site()?;
     let file = match wanted.file.as_str() {
         "" => "phones.csv",
         file => file,
@@ -132,12 +128,12 @@ pub async fn import(
 }
 
 pub async fn renew(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(mac): Path<String>,
 ) -> Result<Json<api::Phone>, Refused> {
     let phone = mac_of(&mac)?;
     let command = Command::PhoneRenew { phone };
-    commit(&context, &command, limits::COMMIT_DEADLINE).await?;
+    context.commit(&command).await?;
     let is_due = |state: &strowger_core::state::State| {
         let row = state.phones.get(&phone);
         row.is_some_and(|row| row.is_due)
@@ -147,12 +143,12 @@ pub async fn renew(
 }
 
 pub async fn remove(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(mac): Path<String>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let phone = mac_of(&mac)?;
     let command = Command::PhoneRemove { phone };
-    commit(&context, &command, limits::COMMIT_DEADLINE).await?;
+    context.commit(&command).await?;
     applied(&context, |state| !state.phones.contains_key(&phone)).await;
     Ok(Json(serde_json::json!({ "mac": phone.to_string() })))
 }
@@ -162,14 +158,6 @@ fn mac_of(text: &str) -> Result<Mac, Refused> {
     mac.map_err(|error| Refused::bad_request(error.to_string(), "see `strowger phone list`"))
 }
 
-fn site(context: &NodeContext) -> Result<Arc<Site>, Refused> {
-    let state = context.state.read();
-    let row = state.sites.values().next();
-    let row =
-        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
-    Ok(Arc::clone(&row.site))
-}
-
 /// Commits phones; how many were added and changed.
 async fn put(
     context: &NodeContext,
@@ -177,7 +165,7 @@ async fn put(
     replace: bool,
 ) -> Result<(u64, u64), Refused> {
     let command = Command::PhonesAdd { phones, replace };
-    match commit(context, &command, limits::COMMIT_DEADLINE).await? {
+    match context.commit(&command).await? {
         Reply::Phones { added, changed } => Ok((added, changed)),
         other => Err(unexpected(&other)),
     }

@@ -3,35 +3,19 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::RouteTestQuery;
 use strowger_core::ids::TrunkName;
-use strowger_core::site::Site;
 use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::error::Refused;
+use strowger_service::named::One;
+use strowger_service::reader::Unscoped;
 use strowger_service::view::pbx::route::Trial;
 
 use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
-type One<T> = Result<Json<T>, Refused>;
-
-/// The site in force, and the time zone of its tenant.
-pub(crate) fn site_in_force(context: &NodeContext) -> Result<(Arc<Site>, TimeZone), Refused> {
-    let state = context.state.read();
-    let tenant = strowger_service::tenant(&state);
-    let found = tenant.and_then(|tenant| {
-        let site = state.site(&tenant)?;
-        Some((
-            Arc::clone(site),
-            strowger_statistics::zone_of(&state, &tenant),
-        ))
-    });
-    found.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))
-}
 
 /// The time that a request names; now unless it names one.
 pub(crate) fn time_asked(
@@ -49,10 +33,10 @@ pub(crate) fn time_asked(
 }
 
 pub async fn route(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Query(call): Query<RouteTestQuery>,
 ) -> One<api::RouteTest> {
-    let (site, zone) = site_in_force(&context)?;
+    let (site, zone) = (context.site()?, context.zone());
     let is_number = |text: &str| (1..=limits::USER_BYTES_MAX).contains(&text.len());
     if !is_number(&call.from) || !is_number(&call.to) {
         let next = "for example, from=1001&to=4008";

@@ -1,9 +1,7 @@
 //! Resetting an extension's SIP password. It creates no site version, so a rollback does not undo it.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::ids::Extension;
 use strowger_core::ports::Table;
@@ -11,16 +9,12 @@ use strowger_core::state::command::Command;
 use strowger_core::state::engine::store::{earlier_secret, secret_key};
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::secrets::password;
-use strowger_service::NodeContext;
-use strowger_service::commit::commit;
 use strowger_service::crm::customers::desk;
 use strowger_service::error::Refused;
-
-use crate::api::site::versions::inactive_level;
-use crate::limits;
+use strowger_service::reader::Unscoped;
 
 pub async fn reset(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Path(number): Path<String>,
 ) -> Result<Json<api::GeneratedSecret>, Refused> {
     let ((tenant, site), extension) = (desk(&context)?, Extension::from(number.as_str()));
@@ -37,9 +31,7 @@ pub async fn reset(
         )
         .into());
     }
-    if !context.state.read().has_level(3) {
-        return Err(inactive_level("resetting a SIP password", 3).into());
-    }
+    context.require_level(3, "resetting a SIP password")?;
     let (vault, password) = (&context.vault, password());
     let current = context
         .cluster
@@ -57,7 +49,7 @@ pub async fn reset(
         tenant,
         extension,
     };
-    commit(&context, &command, limits::COMMIT_DEADLINE).await?;
+    context.commit(&command).await?;
     Ok(Json(api::GeneratedSecret {
         extension: number,
         password,

@@ -1,14 +1,14 @@
 //! SIP traces outside calls: the REGISTER and OPTIONS transactions of a trunk or extension.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::ids::{Extension, TrunkName};
 use strowger_service::NodeContext;
 use strowger_service::error::Refused;
+use strowger_service::reader::Unscoped;
 use strowger_sip::message::{Uri, escape_user};
 use strowger_sip::trace::{account_thread, options_thread, phone_thread};
 
@@ -18,7 +18,7 @@ use crate::api::call::ladder::{carried, message};
 const MESSAGES_MAX: usize = 40;
 
 pub async fn trunk_trace(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Path(name): Path<String>,
 ) -> Result<Json<api::SipTrace>, Refused> {
     let key = TrunkName::from(name.as_str());
@@ -46,7 +46,7 @@ pub async fn trunk_trace(
 }
 
 pub async fn extension_trace(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Path(number): Path<String>,
 ) -> Result<Json<api::SipTrace>, Refused> {
     let peers = phones(&context, Extension::from(number.as_str()));

@@ -1,39 +1,39 @@
 //! Requests that open and change reviews. Each responds with the review as committed.
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::call::cdr::record_of;
-use strowger_core::conversation::read::conversation;
+use strowger_core::call::cdr::CdrRow;
+use strowger_core::conversation::ConversationRow;
 use strowger_core::ids::{AgentId, CallId, InteractionId, ReviewId};
 use strowger_core::limits::REVIEW_TEXT_CHARS;
-use strowger_core::quality::store::read_review;
 use strowger_core::quality::{
     Contact, Origin, ReviewAction, ReviewChange, ReviewRequest, ReviewRow,
 };
+use strowger_core::recording::RecordingRow;
 use strowger_core::state::command::{Command, Reply};
 use strowger_platform::fault::{Fault, code};
-use strowger_service::NodeContext;
-use strowger_service::commit::{commit, stored, unexpected};
+use strowger_service::commit::unexpected;
 use strowger_service::error::{Body, Refused};
-use strowger_service::security::principal::{Bearer, scope};
+use strowger_service::reader::Reader;
 use strowger_service::view::call::summary::clock;
 
-use super::{Detail, Shared, detail, find};
-use crate::api::call::cdrs::site;
-use crate::api::recording;
-use crate::limits;
+use super::Detail;
 
 /// Audio may run this much longer than the call's timestamps say.
 const POSITION_SLACK_MS: u64 = 2_000;
 
-pub async fn open_review(State(context): Shared, Body(new): Body<api::NewReview>) -> Detail {
-    if site(&context).is_none_or(|site| site.quality.scorecards.is_empty()) {
+pub async fn open_review(reader: Reader, Body(new): Body<api::NewReview>) -> Detail {
+    if reader
+        .site()
+        .ok()
+        .is_none_or(|site| site.quality.scorecards.is_empty())
+    {
         let next = "add a [[scorecard]]; see `strowger site explain scorecard`";
         return Err(Fault::new(code::REFUSED, "the site has no scorecard", next).into());
     }
     let request = ReviewRequest {
-        contact: contact(&context, &new.contact)?,
+        contact: contact(&reader, &new.contact)?,
         agent: new.agent.map(AgentId::from),
         scorecard: new.scorecard,
         origin: if new.calibration {
@@ -43,35 +43,20 @@ pub async fn open_review(State(context): Shared, Body(new): Body<api::NewReview>
         },
         markers: Vec::new(),
     };
-    let work = context
-        .state
-        .read()
-        .reviewed_work(&*context.cluster.rows(), &request);
-    let work = work.map_err(|refusal| Refused::by_state(&refusal))?;
-    if !scope().sees_work(&work) {
-        return Err(context.forbid(
-            &Bearer::present()?,
-            "may not review work in another queue: name the agent of your own",
-        ));
-    }
-    let id = propose(&context, ReviewChange::Open(request)).await?;
-    respond(&context, id, None).await
+    reader.permit_review(&request)?;
+    let id = propose(&reader, ReviewChange::Open(request)).await?;
+    respond(&reader, id, None).await
 }
 
 /// The contact with this id, if the bearer sees it. A recording stands for its call.
-pub(super) fn contact(context: &NodeContext, text: &str) -> Result<Contact, Refused> {
-    let (rows, scope) = (context.cluster.rows(), scope());
-    let call = |id: CallId| {
-        record_of(&*rows, id)
-            .filter(|cdr| scope.sees_record(cdr))
-            .map(|_| Contact::Call(id))
-    };
+pub(super) fn contact(reader: &Reader, text: &str) -> Result<Contact, Refused> {
+    let call = |id: CallId| reader.row::<CdrRow>(id).map(|_| Contact::Call(id));
     let found = if let Ok(id) = text.parse::<InteractionId>() {
-        conversation(&*rows, id)
-            .filter(|row| scope.sees_conversation(row))
+        reader
+            .row::<ConversationRow>(id)
             .map(|_| Contact::Conversation(id))
     } else {
-        match recording::find(context, text) {
+        match reader.find_recording(text) {
             Ok(row) if row.training.is_some() => Some(Contact::Training(row.id)),
             Ok(row) => call(row.call),
             Err(_) => text.parse().ok().and_then(call),
@@ -89,12 +74,12 @@ pub(super) fn contact(context: &NodeContext, text: &str) -> Result<Contact, Refu
 }
 
 pub async fn score_review(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
     Body(new): Body<api::NewEvaluation>,
 ) -> Detail {
-    let row = find(&context, &id)?;
-    permit_ruling(&context, &row)?;
+    let row = reader.find::<ReviewRow>(&id)?;
+    permit_ruling(&reader, &row)?;
     if let Err(what) = row.form.grade(&new.answers) {
         return Err(Refused::bad_request(
             what,
@@ -102,12 +87,11 @@ pub async fn score_review(
         ));
     }
     // A revision starts from the previous feedback as shown, with its numbers masked.
-    let bearer = Bearer::present()?;
     let previous = row
         .current()
-        .or_else(|| row.evaluations.iter().find(|one| one.by == bearer.name))
+        .or_else(|| row.evaluations.iter().find(|one| one.by == reader.name))
         .map_or("", |one| one.feedback.as_str());
-    let feedback = bearer
+    let feedback = reader
         .mask
         .restored(&optional_text(&new.feedback)?, previous);
     let action = ReviewAction::Score {
@@ -115,27 +99,26 @@ pub async fn score_review(
         feedback,
         revises: new.revise && row.state.is_published(),
     };
-    act(&context, row, action).await
+    act(&reader, row, action).await
 }
 
 /// A client's staff cannot revise or uphold somebody else's score, which may be on the client's statement.
-fn permit_ruling(context: &NodeContext, row: &ReviewRow) -> Result<(), Refused> {
-    let bearer = Bearer::present()?;
-    if bearer.scope.is_clients() && row.current().is_some_and(|score| score.by != bearer.name) {
-        return Err(context.forbid(&bearer, "may not revise or uphold another reviewer's score"));
+fn permit_ruling(reader: &Reader, row: &ReviewRow) -> Result<(), Refused> {
+    if reader.scope.is_clients() && row.current().is_some_and(|score| score.by != reader.name) {
+        return Err(reader.forbid("may not revise or uphold another reviewer's score"));
     }
     Ok(())
 }
 
 pub async fn add_comment(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
     Body(new): Body<api::NewReviewComment>,
 ) -> Detail {
-    let row = find(&context, &id)?;
-    let position = position(&context, &row, &new)?;
+    let row = reader.find::<ReviewRow>(&id)?;
+    let position = position(&reader, &row, &new)?;
     act(
-        &context,
+        &reader,
         row,
         ReviewAction::Comment(position, required_text(&new.text)?),
     )
@@ -143,14 +126,15 @@ pub async fn add_comment(
 }
 
 fn position(
-    context: &NodeContext,
+    reader: &Reader,
     row: &ReviewRow,
     new: &api::NewReviewComment,
 ) -> Result<Option<u64>, Refused> {
     let length_ms = match row.work.contact {
         Contact::Conversation(id) => {
-            let last =
-                conversation(&*context.cluster.rows(), id).map_or(0, |row| u64::from(row.messages));
+            let last = reader
+                .row::<ConversationRow>(id)
+                .map_or(0, |row| u64::from(row.messages));
             if new.at_ms.is_some() || new.message.is_some_and(|seq| !(1..=last).contains(&seq)) {
                 return Err(Refused::bad_request(
                     "the conversation has no such position",
@@ -163,7 +147,7 @@ fn position(
             let recording = row
                 .work
                 .recording
-                .and_then(|id| context.recordings().row(id));
+                .and_then(|id| reader.row::<RecordingRow>(id));
             recording
                 .and_then(|row| Some(row.ended_at?.since(row.began_at)))
                 .unwrap_or(row.work.duration_ms)
@@ -182,71 +166,70 @@ fn position(
     Ok(new.at_ms)
 }
 
-pub async fn delete_comment(
-    State(context): Shared,
-    Path((id, comment)): Path<(String, u64)>,
-) -> Detail {
+pub async fn delete_comment(reader: Reader, Path((id, comment)): Path<(String, u64)>) -> Detail {
     act(
-        &context,
-        find(&context, &id)?,
+        &reader,
+        reader.find::<ReviewRow>(&id)?,
         ReviewAction::DeleteComment(comment),
     )
     .await
 }
 
 pub async fn reply_to_review(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
     Body(new): Body<api::NewReviewReply>,
 ) -> Detail {
-    let (row, bearer) = (find(&context, &id)?, Bearer::present()?);
-    permit_ruling(&context, &row)?;
-    let action = match (bearer.is_reviewer(), new.dispute) {
+    let row = reader.find::<ReviewRow>(&id)?;
+    permit_ruling(&reader, &row)?;
+    let action = match (reader.is_reviewer(), new.dispute) {
         (true, true) => {
-            return Err(context.forbid(&bearer, "may not dispute a score: only its agent can"));
+            return Err(reader.forbid("may not dispute a score: only its agent can"));
         }
         (true, false) => ReviewAction::Respond(required_text(&new.text)?),
         (false, true) => ReviewAction::Dispute(required_text(&new.text)?),
         (false, false) => ReviewAction::Acknowledge(optional_text(&new.text)?),
     };
-    act(&context, row, action).await
+    act(&reader, row, action).await
 }
 
-pub async fn close_calibration(State(context): Shared, Path(id): Path<String>) -> Detail {
-    act(&context, find(&context, &id)?, ReviewAction::Close).await
+pub async fn close_calibration(reader: Reader, Path(id): Path<String>) -> Detail {
+    act(&reader, reader.find::<ReviewRow>(&id)?, ReviewAction::Close).await
 }
 
 pub async fn delete_review(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
 ) -> Result<Json<serde_json::Value>, Refused> {
-    let id = find(&context, &id)?.id;
-    propose(&context, ReviewChange::Act(id, ReviewAction::Delete)).await?;
-    stored(&context, move |rows| {
-        read_review(rows, id).is_none().then_some(())
-    })
-    .await?;
+    let id = reader.find::<ReviewRow>(&id)?.id;
+    propose(&reader, ReviewChange::Act(id, ReviewAction::Delete)).await?;
+    reader
+        .stored(move |reader| reader.row::<ReviewRow>(id).is_none().then_some(()))
+        .await?;
     Ok(Json(serde_json::json!({ "id": id.to_string() })))
 }
 
-async fn act(context: &NodeContext, row: ReviewRow, action: ReviewAction) -> Detail {
-    let id = propose(context, ReviewChange::Act(row.id, action)).await?;
-    respond(context, id, Some(row)).await
+async fn act(reader: &Reader, row: ReviewRow, action: ReviewAction) -> Detail {
+    let id = propose(reader, ReviewChange::Act(row.id, action)).await?;
+    respond(reader, id, Some(row)).await
 }
 
-async fn propose(context: &NodeContext, change: ReviewChange) -> Result<ReviewId, Refused> {
-    match commit(context, &Command::Review(change), limits::COMMIT_DEADLINE).await? {
+async fn propose(reader: &Reader, change: ReviewChange) -> Result<ReviewId, Refused> {
+    match reader.commit(&Command::Review(change)).await? {
         Reply::Review(id) => Ok(id),
         other => Err(unexpected(&other)),
     }
 }
 
 /// The review, once this node has applied the change.
-async fn respond(context: &NodeContext, id: ReviewId, before: Option<ReviewRow>) -> Detail {
-    let row = stored(context, move |rows| {
-        read_review(rows, id).filter(|row| Some(row) != before.as_ref())
-    })
-    .await?;
+async fn respond(reader: &Reader, id: ReviewId, before: Option<ReviewRow>) -> Detail {
+    let row = reader
+        .stored(move |reader| {
+            reader
+                .row::<ReviewRow>(id)
+                .filter(|row| Some(row) != before.as_ref())
+        })
+        .await?;
     let late = || {
         Fault::new(
             code::OUTCOME_UNKNOWN,
@@ -254,7 +237,7 @@ async fn respond(context: &NodeContext, id: ReviewId, before: Option<ReviewRow>)
             "reload the review",
         )
     };
-    detail(context, &row.ok_or_else(late)?)
+    Ok(Json(reader.review(&row.ok_or_else(late)?)))
 }
 
 fn optional_text(text: &str) -> Result<String, Refused> {

@@ -1,35 +1,35 @@
 //! The review list, score statistics and scorecards.
 
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::{ReviewFilter, ReviewQuery, ScoresQuery};
 use strowger_core::ids::{AgentId, ClientName, QueueName, ReviewId};
-use strowger_core::quality::score::{ScoreRow, scores};
-use strowger_core::quality::store::{Index, indexed};
+use strowger_core::quality::score::ScoreRow;
+use strowger_core::quality::store::Index;
 use strowger_core::quality::{ReviewRow, ReviewState};
 use strowger_core::time::TimeMs;
-use strowger_service::crm::customers::reading;
 use strowger_service::error::Refused;
+use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::AccessScope;
-use strowger_service::security::principal::{Bearer, scope};
-use strowger_service::{NodeContext, view};
+use strowger_service::view;
 use strowger_statistics::quality::grouped;
 use strowger_statistics::{Of, period};
 
-use super::Shared;
 use super::edits::contact;
-use crate::api::call::cdrs::{site, zone};
 use crate::limits;
 
 /// Resolves names and prefixes. Agents and clients filter literally, since they cannot list all they may name.
-fn resolve_filter(mut query: ReviewFilter, context: &NodeContext) -> Result<ReviewFilter, Refused> {
-    if matches!(scope(), AccessScope::Everything | AccessScope::Queues(..)) {
-        query.agent = context.named(Of::Agent, query.agent.as_deref())?;
-        query.queue = context.named(Of::Queue, query.queue.as_deref())?;
+fn resolve_filter(mut query: ReviewFilter, reader: &Reader) -> Result<ReviewFilter, Refused> {
+    if matches!(
+        reader.scope,
+        AccessScope::Everything | AccessScope::Queues(..)
+    ) {
+        query.agent = reader.named(Of::Agent, query.agent.as_deref())?;
+        query.queue = reader.named(Of::Queue, query.queue.as_deref())?;
     }
-    if scope().is_everything() {
-        query.client = context.named(Of::Client, query.client.as_deref())?;
+    if reader.scope.is_everything() {
+        query.client = reader.named(Of::Client, query.client.as_deref())?;
     }
     Ok(query)
 }
@@ -51,8 +51,8 @@ fn matches_filter(
     .all(|(filter, value)| filter.is_none() || filter.as_deref() == *value)
 }
 
-fn parse_period(context: &NodeContext, text: &str) -> Result<(TimeMs, TimeMs), Refused> {
-    period::parse(text, context.now(), &zone(context)).ok_or_else(|| {
+fn parse_period(reader: &Reader, text: &str) -> Result<(TimeMs, TimeMs), Refused> {
+    period::parse(text, reader.now(), &reader.zone()).ok_or_else(|| {
         Refused::bad_request(
             format!("invalid period \"{text}\""),
             &format!("use {}", period::FORMS),
@@ -71,21 +71,21 @@ fn parse_state(text: &str) -> Result<ReviewState, Refused> {
 }
 
 pub async fn list_reviews(
-    State(context): Shared,
+    reader: Reader,
     Query(selection): Query<ReviewFilter>,
     Query(listing): Query<ReviewQuery>,
 ) -> Result<Json<Vec<api::ReviewSummary>>, Refused> {
-    let (bearer, selection) = (Bearer::present()?, resolve_filter(selection, &context)?);
+    let selection = resolve_filter(selection, &reader)?;
     let period = selection
         .period
         .as_deref()
-        .map(|text| parse_period(&context, text))
+        .map(|text| parse_period(&reader, text))
         .transpose()?;
     let state = listing.state.as_deref().map(parse_state).transpose()?;
     let contact = listing
         .contact
         .as_deref()
-        .map(|text| contact(&context, text))
+        .map(|text| contact(&reader, text))
         .transpose()?;
     let after = listing
         .after
@@ -99,13 +99,10 @@ pub async fn list_reviews(
         .limit
         .unwrap_or(limits::PAGE_DEFAULT)
         .min(limits::PAGE_MAX);
-    let agent = if let AccessScope::Agent(own, _) = &bearer.scope {
-        Some(own.clone())
-    } else {
-        selection.agent.as_deref().map(AgentId::from)
-    };
-    let site = site(&context).unwrap_or_default();
-    let list = reading(&context, move |rows| {
+    let named = selection.agent.as_deref().map(AgentId::from);
+    let agent = reader.agent().or(named);
+    let site = reader.site().unwrap_or_default();
+    let list = reader.blocking(move |reader| {
         let index = match (contact, &agent, state) {
             (Some(contact), ..) => Index::Contact(contact),
             (None, Some(agent), Some(state)) => Index::AgentState(agent, state),
@@ -114,8 +111,7 @@ pub async fn list_reviews(
             (None, None, None) => Index::All,
         };
         let is_listed = |row: &ReviewRow| {
-            bearer.sees_review(row)
-                && state.is_none_or(|state| state == row.state)
+            state.is_none_or(|state| state == row.state)
                 && matches_filter(
                     &selection,
                     &row.work.agent,
@@ -127,7 +123,7 @@ pub async fn list_reviews(
                     ScoreRow::of(row).is_some_and(|score| (from..to).contains(&score.at))
                 })
         };
-        let found = indexed(rows, index, after).filter(is_listed).take(limit);
+        let found = reader.reviews(index, after).filter(is_listed).take(limit);
         found
             .map(|row| view::quality::summary(&site, &row))
             .collect::<Vec<_>>()
@@ -136,36 +132,35 @@ pub async fn list_reviews(
 }
 
 pub async fn quality_scores(
-    State(context): Shared,
+    reader: Reader,
     Query(selection): Query<ReviewFilter>,
     Query(grouping): Query<ScoresQuery>,
 ) -> Result<Json<Vec<api::QualityScores>>, Refused> {
-    let (scope, selection) = (scope(), resolve_filter(selection, &context)?);
-    let (from, to) = parse_period(&context, selection.period.as_deref().unwrap_or("30d"))?;
-    let (site, zone) = (site(&context).unwrap_or_default(), zone(&context));
-    let groups = reading(&context, move |rows| {
-        let selected = scores(rows, from, to).filter(|row| {
-            scope.sees_score(row)
-                && matches_filter(
-                    &selection,
-                    &row.agent,
-                    row.queue.as_ref(),
-                    row.client.as_ref(),
-                    &row.scorecard,
-                )
+    let selection = resolve_filter(selection, &reader)?;
+    let (from, to) = parse_period(&reader, selection.period.as_deref().unwrap_or("30d"))?;
+    let (site, zone) = (reader.site().unwrap_or_default(), reader.zone());
+    let groups = reader.blocking(move |reader| {
+        let selected = reader.scores(from, to).filter(|row| {
+            matches_filter(
+                &selection,
+                &row.agent,
+                row.queue.as_ref(),
+                row.client.as_ref(),
+                &row.scorecard,
+            )
         });
         grouped(selected, grouping.by, &site, &zone)
     });
     groups.await.map(Json)
 }
 
-pub async fn quality_context(State(context): Shared) -> Result<Json<api::QualityContext>, Refused> {
-    let (bearer, site) = (Bearer::present()?, site(&context).unwrap_or_default());
+pub async fn quality_context(reader: Reader) -> Result<Json<api::QualityContext>, Refused> {
+    let site = reader.site().unwrap_or_default();
     let available = site
         .quality
         .scorecards
         .iter()
-        .filter(|(_, card)| match &bearer.scope {
+        .filter(|(_, card)| match &reader.scope {
             AccessScope::Everything => true,
             AccessScope::Queues(queues, _) => queues
                 .iter()
@@ -174,8 +169,8 @@ pub async fn quality_context(State(context): Shared) -> Result<Json<api::Quality
             AccessScope::Agent(..) => false,
         });
     Ok(Json(api::QualityContext {
-        name: bearer.name.clone(),
-        role: bearer.role.as_str().to_owned(),
+        name: reader.name.clone(),
+        role: reader.role.as_str().to_owned(),
         timezone: site.timezone.clone(),
         scorecards: available
             .map(|(name, card)| view::quality::scorecard(name, card))

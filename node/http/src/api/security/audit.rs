@@ -1,22 +1,19 @@
 //! The audit trail: which commands people and programs gave, newest first.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Query, State};
-use jiff::tz::TimeZone;
+use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::AuditQuery;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::security::access::AuditRow;
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
-use strowger_platform::fault::{Fault, code};
+use strowger_service::crm::customers::reading;
 use strowger_service::error::Refused;
-use strowger_service::{NodeContext, tenant};
+use strowger_service::reader::Unscoped;
+use strowger_service::reverse_scan::newest_first;
 
 use crate::api::call::cdrs::{cursor, moment};
-use crate::api::reverse_scan::Backward;
 use crate::limits;
 
 /// The conditions that an entry must meet.
@@ -38,16 +35,10 @@ impl Wanted {
 }
 
 pub async fn list(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Query(asked): Query<AuditQuery>,
 ) -> Result<Json<Vec<api::AuditEntry>>, Refused> {
-    let zone = {
-        let state = context.state.read();
-        let tenant = tenant(&state);
-        tenant.map_or(TimeZone::UTC, |tenant| {
-            strowger_statistics::zone_of(&state, &tenant)
-        })
-    };
+    let zone = context.zone();
     let count = asked.last.unwrap_or(limits::PAGE_DEFAULT);
     let wanted = Wanted {
         count: count.min(limits::PAGE_MAX),
@@ -55,38 +46,20 @@ pub async fn list(
         to: moment(asked.to.as_deref(), &zone)?,
         by: asked.by,
     };
-    let end = strowger_core::ids::mint(context.cluster.figures().applied + 1, 0);
+    let end = context.next_id();
     let before = cursor(asked.before.as_deref())?.unwrap_or(u64::MAX);
-    let rows = context.cluster.rows();
-    let reading = tokio::task::spawn_blocking(move || read(&*rows, &wanted, before.min(end)));
-    let list = reading.await.map_err(|error| {
-        let next = "check this node's log";
-        Refused(Fault::new(code::START, error.to_string(), next))
-    });
-    list.map(Json)
+    let list = reading(&context, move |rows| read(rows, &wanted, before.min(end)));
+    list.await.map(Json)
 }
 
 fn read(rows: &dyn RowsRead, wanted: &Wanted, before: u64) -> Vec<api::AuditEntry> {
-    let mut pages = Backward::new(Table::Audit, before);
-    let mut list = Vec::new();
-    loop {
-        let page = pages.page(rows);
-        if page.is_empty() {
-            return list;
-        }
-        for (key, value) in page {
-            let Some(row) = decode_row::<AuditRow>(&value) else {
-                continue;
-            };
-            // The trail is in the order of time.
-            if list.len() >= wanted.count || wanted.from.is_some_and(|from| row.at < from) {
-                return list;
-            }
-            if wanted.fits(&row) {
-                list.push(shown(&key, row));
-            }
-        }
-    }
+    newest_first(rows, Table::Audit, before)
+        .filter_map(|(key, value)| Some((key, decode_row::<AuditRow>(&value)?)))
+        .take_while(|(_, row)| Some(row.at) >= wanted.from)
+        .filter(|(_, row)| wanted.fits(row))
+        .take(wanted.count)
+        .map(|(key, row)| shown(&key, row))
+        .collect()
 }
 
 fn shown(key: &[u8], row: AuditRow) -> api::AuditEntry {

@@ -1,17 +1,14 @@
 //! The configuration audit: valid settings that a security review should question.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::State;
 use strowger_api::ops::AuditFinding;
 use strowger_core::security::access::Role;
 use strowger_core::site::{LimitSpec, Secure, Site, TrunkSpec};
-use strowger_service::NodeContext;
+use strowger_service::reader::Unscoped;
 use strowger_site::range;
 
-pub async fn list(State(context): State<Arc<NodeContext>>) -> Json<Vec<AuditFinding>> {
-    let site = crate::api::call::cdrs::site(&context);
+pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<AuditFinding>> {
+    let site = context.site().ok();
     let mut all: Vec<AuditFinding> = site.iter().flat_map(|site| of_site(site)).collect();
     let state = context.state.read();
     let tokens = state

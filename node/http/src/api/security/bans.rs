@@ -1,27 +1,24 @@
 //! IP addresses that are banned manually or after failed authentication.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{ConnectInfo, Path, State};
+use axum::extract::{ConnectInfo, Path};
 use ipnet::IpNet;
 use strowger_api as api;
 use strowger_core::ids::NodeId;
 use strowger_core::limits::{BAN_BY_HAND_MS, BAN_REASON_BYTES, DAY_MS};
 use strowger_core::security::ban::{BanRow, NewBan, banned_network, source_of};
 use strowger_core::state::command::{Command, Refusal};
-use strowger_service::commit::{applied, commit};
+use strowger_service::commit::applied;
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::about;
-use strowger_service::{NodeContext, view};
+use strowger_service::view;
 
 use crate::api::listen::Peer;
-use crate::limits;
 
-type Shared = State<Arc<NodeContext>>;
-
-pub async fn bans(State(context): Shared) -> Json<Vec<api::Ban>> {
+pub async fn bans(Unscoped(context): Unscoped) -> Json<Vec<api::Ban>> {
     Json(view::security::limits::bans(&context.state.read()))
 }
 
@@ -35,7 +32,7 @@ fn network_of(source: &str) -> Result<IpNet, Refused> {
 }
 
 pub async fn ban(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     ConnectInfo(peer): ConnectInfo<Peer>,
     Body(wish): Body<api::NewBan>,
 ) -> Result<Json<api::Banned>, Refused> {
@@ -63,7 +60,7 @@ pub async fn ban(
         reason,
         node: NodeId(context.cluster.node()),
     };
-    commit(&context, &Command::BanAdd(new), limits::COMMIT_DEADLINE).await?;
+    context.commit(&Command::BanAdd(new)).await?;
     let key = (source_of(network.addr()), String::new());
     applied(&context, |state| state.bans.contains_key(&key)).await;
     let state = context.state.read();
@@ -76,12 +73,12 @@ pub async fn ban(
 }
 
 pub async fn lift(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(source): Path<String>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let address = network_of(&source)?.network();
     let command = Command::BanLift { source: address };
-    commit(&context, &command, limits::COMMIT_DEADLINE).await?;
+    context.commit(&command).await?;
     let own = source_of(address);
     let is_free = |state: &strowger_core::state::State| {
         let mut bans = state.bans.keys();

@@ -3,29 +3,25 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::State;
 use serde_json::{Value, json};
 use strowger_api as api;
 use strowger_core::ids::Extension;
 use strowger_core::state::command::Command;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::public_certificate::PublicCertificate;
-use strowger_service::commit::{commit, defect, stored};
+use strowger_service::commit::{defect, stored};
 use strowger_service::error::Refused;
+use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, tenant};
-
-use crate::limits;
-
-type Shared = State<Arc<NodeContext>>;
 
 const SECRET: &str = "public certificate";
 
-pub async fn show(State(context): Shared) -> Result<Json<api::InstalledCertificate>, Refused> {
+pub async fn show(Unscoped(context): Unscoped) -> Result<Json<api::InstalledCertificate>, Refused> {
     Ok(Json(installed(&context).ok_or_else(missing)?.summary))
 }
 
 pub async fn install(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Json(upload): Json<api::CertificateUpload>,
 ) -> Result<Json<api::InstalledCertificate>, Refused> {
     let Some(web) = crate::api::web::configured(&context) else {
@@ -51,7 +47,7 @@ pub async fn install(
     Ok(Json(certificate.summary))
 }
 
-pub async fn remove(State(context): Shared) -> Result<Json<Value>, Refused> {
+pub async fn remove(Unscoped(context): Unscoped) -> Result<Json<Value>, Refused> {
     installed(&context).ok_or_else(missing)?;
     store(&context, None).await?;
     Ok(Json(json!({ "removed": true })))
@@ -86,7 +82,7 @@ async fn store(context: &NodeContext, plain: Option<Vec<u8>>) -> Result<(), Refu
             .as_ref()
             .map(|plain| vault.seal_named(&tenant, &name, plain)),
     };
-    commit(context, &command, limits::COMMIT_DEADLINE).await?;
+    context.commit(&command).await?;
     stored(context, move |rows| {
         (vault.named_secret(rows, &tenant, &name) == plain).then_some(())
     })

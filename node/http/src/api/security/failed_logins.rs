@@ -8,8 +8,8 @@ use strowger_core::ports::{Row, RowsRead, Table};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
+use strowger_service::reverse_scan::Backward;
 
-use crate::api::reverse_scan::Backward;
 use crate::limits;
 
 /// Says of each extension with a wrong password since when and from where, in words. In a busy exchange

@@ -1,35 +1,19 @@
 //! Spending and call limits for external calls.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::security::spending::Payer;
 use strowger_service::error::Refused;
-use strowger_service::security::principal::scope;
-use strowger_service::{NodeContext, tenant, view};
+use strowger_service::reader::{Reader, Unscoped};
+use strowger_service::{tenant, view};
 
-type Shared = State<Arc<NodeContext>>;
-
-pub async fn list(State(context): Shared) -> Json<Vec<api::Limit>> {
-    let now = context.now();
-    let (scope, state) = (scope(), context.state.read());
-    let mut list = if scope.is_everything() {
-        view::security::limits::limits(&state, now)
-    } else {
-        Vec::new()
-    };
-    list.extend(view::clients::quotas::usage(
-        &state,
-        &*context.cluster.rows(),
-        scope.client(),
-    ));
-    Json(list)
+pub async fn list(reader: Reader) -> Json<Vec<api::Limit>> {
+    Json(reader.limits())
 }
 
 pub async fn show(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Path(of): Path<String>,
 ) -> Result<Json<api::LimitReport>, Refused> {
     let missing = || Refused::not_found(format!("extension, client or trunk {of}"));

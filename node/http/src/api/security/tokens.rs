@@ -4,40 +4,38 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
-use strowger_core::ids::{AgentId, ClientName, QueueName, TenantId, TokenId};
-use strowger_core::limits::{DAY_MS, TOKEN_MS_MAX, TOKEN_NAME_BYTES};
-use strowger_core::security::access::{ADMIN, Author, Role, TokenRow, TokenSpec};
-use strowger_core::state::State as Centre;
+use strowger_core::ids::{AgentId, ClientName, QueueName, TenantId};
+use strowger_core::limits::{DAY_MS, TOKEN_MS_MAX};
+use strowger_core::security::access::{Author, Role, TokenRow, TokenSpec};
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::time::TimeMs;
 use strowger_platform::bootstrap;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::secrets::{secret_hash, token_secret};
-use strowger_service::commit::{applied, commit, unexpected};
+use strowger_service::NodeContext;
+use strowger_service::commit::{applied, unexpected};
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::{Reader, Unscoped};
 use strowger_service::security::principal::{Bearer, scope};
-use strowger_service::{NodeContext, tenant};
 use tokio::time::sleep;
 
 use crate::limits;
 
-type Shared = State<Arc<NodeContext>>;
-
 pub async fn create(
-    State(context): Shared,
+    reader: Reader,
     Body(mut wish): Body<api::TokenWish>,
 ) -> Result<Json<api::NewToken>, Refused> {
     let lasts_ms = lifetime(wish.days)?;
     if let Some(agent) = wish.agent.as_ref().filter(|_| wish.name.is_empty()) {
-        wish.name = name_of(&context.state.read(), agent);
+        wish.name = reader.default_token_name(agent);
     }
     let secret = token_secret();
-    let tenant = tenant(&context.state.read()).unwrap_or_else(|| TenantId::from(""));
+    let tenant = reader.tenant();
     let spec = spec(wish, tenant, &secret, "see `strowger token create --help`")?;
-    super::login::users::authorise_new(&context, &Bearer::present()?, &spec)?;
-    if (spec.is_client_admin || spec.is_client_agent()) && !context.state.read().has_level(2) {
+    reader.authorise_new(&spec)?;
+    if (spec.is_client_admin || spec.is_client_agent()) && !reader.has_level(2) {
         let what = "a client's administrators and agents need feature level 2";
         return Err(Refused(Fault::new(
             code::REFUSED,
@@ -46,9 +44,11 @@ pub async fn create(
         )));
     }
     let command = Command::TokenCreate { spec, lasts_ms };
-    match commit(&context, &command, limits::COMMIT_DEADLINE).await? {
+    match reader.commit(&command).await? {
         Reply::Token { token, ends_at } => {
-            applied(&context, |state| state.tokens.contains_key(&token)).await;
+            reader
+                .applied::<TokenRow>(&token, |row| row.is_some())
+                .await;
             Ok(Json(api::NewToken {
                 token: format!("{token}.{secret}"),
                 id: token.to_string(),
@@ -57,20 +57,6 @@ pub async fn create(
         }
         other => Err(unexpected(&other)),
     }
-}
-
-/// The name for the token of an agent that was given none: the agent's id. If another token has it, a number follows.
-/// Changes by the agent are signed with it.
-fn name_of(state: &Centre, agent: &str) -> String {
-    let is_taken = |name: &str| {
-        let mut tokens = state.tokens.values();
-        name == ADMIN || tokens.any(|row| !row.is_session && row.spec.name == name)
-    };
-    let names = (2..).map(|number| format!("{agent}-{number}"));
-    let mut names = std::iter::once(agent.to_owned()).chain(names);
-    let name = names.find(|name| !is_taken(name));
-    let name = name.filter(|name| name.len() <= TOKEN_NAME_BYTES);
-    name.unwrap_or_default()
 }
 
 /// For how long a token is valid, ms.
@@ -121,23 +107,10 @@ pub(crate) fn spec(
     Ok(spec)
 }
 
-pub async fn list(State(context): Shared) -> Json<Vec<api::Token>> {
-    let state = context.state.read();
-    Json(
-        state
-            .tokens
-            .values()
-            .filter(|row| !row.is_session && is_in_scope(row))
-            .map(shown)
-            .collect(),
-    )
-}
-
-/// A client administrator sees only the client's tokens.
-fn is_in_scope(row: &TokenRow) -> bool {
-    scope()
-        .client()
-        .is_none_or(|client| row.spec.client.as_ref() == Some(client))
+pub async fn list(reader: Reader) -> Json<Vec<api::Token>> {
+    let tokens = reader.list::<TokenRow>();
+    let tokens = tokens.iter().filter(|row| !row.is_session);
+    Json(tokens.map(shown).collect())
 }
 
 fn shown(row: &TokenRow) -> api::Token {
@@ -157,29 +130,25 @@ fn shown(row: &TokenRow) -> api::Token {
 }
 
 pub async fn revoke(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
 ) -> Result<Json<serde_json::Value>, Refused> {
     let named =
         |row: &&TokenRow| row.id.to_string() == id || !row.is_session && row.spec.name == id;
-    let token: Option<TokenId> = {
-        let state = context.state.read();
-        let mut tokens = state.tokens.values();
-        tokens
-            .find(named)
-            .filter(|row| !id.is_empty() && is_in_scope(row))
-            .map(|row| row.id)
-    };
+    let token = reader.list().iter().find(named).map(|row| row.id);
+    let token = token.filter(|_| !id.is_empty());
     let token = token.ok_or_else(|| Refused::not_found(format!("token {id}")))?;
     let command = Command::TokenRevoke { token };
-    commit(&context, &command, limits::COMMIT_DEADLINE).await?;
-    applied(&context, |state| !state.tokens.contains_key(&token)).await;
+    reader.commit(&command).await?;
+    reader
+        .applied::<TokenRow>(&token, |row| row.is_none())
+        .await;
     Ok(Json(serde_json::json!({ "id": token.to_string() })))
 }
 
-pub async fn renew_admin(State(context): Shared) -> Result<Json<api::AdminToken>, Refused> {
+pub async fn renew_admin(Unscoped(context): Unscoped) -> Result<Json<api::AdminToken>, Refused> {
     let bearer = Bearer::present()?;
-    match commit(&context, &Command::AdminRenew, limits::COMMIT_DEADLINE).await? {
+    match context.commit(&Command::AdminRenew).await? {
         Reply::AdminRenewed { renewals } => {
             applied(&context, |state| state.meta.admin_renewals >= renewals).await;
             Ok(Json(api::AdminToken {

@@ -1,15 +1,13 @@
 //! Says in words what a site file does, and names all of its mistakes. Nothing is changed.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::State;
 use strowger_api as api;
 use strowger_core::site::Site;
 use strowger_platform::fault::Fault;
 use strowger_service::NodeContext;
 use strowger_service::commit::defect;
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::Unscoped;
 use strowger_site as site;
 use strowger_site::{describe, sources};
 
@@ -19,7 +17,7 @@ use crate::api::cluster::host_checks::{Named, addresses_fit};
 use crate::api::ivr::tts::site_voice;
 
 pub async fn check(
-    State(context): State<Arc<NodeContext>>,
+    Unscoped(context): Unscoped,
     Body(mut upload): Body<api::SiteUpload>,
 ) -> Result<Json<api::SiteReport>, Refused> {
     let lacking = stand_in(&context, &mut upload);

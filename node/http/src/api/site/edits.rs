@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::EditOp;
 use strowger_api::ops::EditOptions;
@@ -14,6 +14,7 @@ use strowger_platform::fault::{Fault, code};
 use strowger_service::NodeContext;
 use strowger_service::commit::defect;
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::Bypass;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::security::principal::Bearer;
 use strowger_site::edit::policy::Editor;
@@ -26,7 +27,6 @@ use super::versions::{self, Submission};
 use crate::api::ivr::tts::site_voice;
 use crate::limits;
 
-type Shared = State<Arc<NodeContext>>;
 type Answer<T> = Result<Json<T>, Refused>;
 
 const FILE: &str = "site.toml";
@@ -35,21 +35,21 @@ const FILE: &str = "site.toml";
 static EDITING: Mutex<()> = Mutex::const_new(());
 
 pub async fn list_objects(
-    State(context): Shared,
+    Bypass(context): Bypass,
     Path(section): Path<String>,
 ) -> Answer<api::SiteObjects> {
     list(&context, section, None).await
 }
 
 pub async fn show_object(
-    State(context): Shared,
+    Bypass(context): Bypass,
     Path((section, name)): Path<(String, String)>,
 ) -> Answer<api::SiteObjects> {
     list(&context, section, Some(name)).await
 }
 
 pub async fn create_object(
-    context: Shared,
+    context: Bypass,
     Path(section): Path<String>,
     Query(options): Query<EditOptions>,
     Body(object): Body<api::SiteObject>,
@@ -67,7 +67,7 @@ pub async fn create_object(
 }
 
 pub async fn update_object(
-    context: Shared,
+    context: Bypass,
     Path((section, name)): Path<(String, String)>,
     Query(options): Query<EditOptions>,
     Body(values): Body<Values>,
@@ -80,7 +80,7 @@ pub async fn update_object(
 }
 
 pub async fn delete_object(
-    context: Shared,
+    context: Bypass,
     Path((section, name)): Path<(String, String)>,
     Query(options): Query<EditOptions>,
 ) -> Answer<api::SiteChange> {
@@ -111,7 +111,7 @@ fn edit_request(
 }
 
 pub async fn edit_site(
-    State(context): Shared,
+    Bypass(context): Bypass,
     Body(request): Body<api::SiteEdits>,
 ) -> Answer<api::SiteChange> {
     let (count, bytes) = (limits::SITE_EDITS_MAX, limits::SITE_EDITS_BYTES_MAX);
@@ -131,7 +131,7 @@ pub async fn edit_site(
     versions::await_version(&context, request.base.unwrap_or(0)).await;
     let mut attempts = 1;
     loop {
-        let row = active(&context)?;
+        let row = context.site_row()?;
         versions::check_base(request.base, row.version)?;
         match attempt(&context, &row, &request).await {
             // If another node's change won, edit its version instead.
@@ -139,7 +139,7 @@ pub async fn edit_site(
                 if refused.0.code == code::REFUSED && attempts < limits::SITE_EDIT_ATTEMPTS =>
             {
                 versions::await_version(&context, row.version + 1).await;
-                if active(&context)?.version == row.version {
+                if context.site_row()?.version == row.version {
                     return Err(refused);
                 }
                 attempts += 1;
@@ -191,7 +191,7 @@ async fn attempt(
     })
     .await?;
     // A race that is already lost stays out of the log.
-    versions::check_base(Some(row.version), active(context)?.version)?;
+    versions::check_base(Some(row.version), context.site_row()?.version)?;
     let unskilled = unskilled(&row.site, &read.site);
     let submission = Submission {
         file: FILE.to_owned(),
@@ -309,18 +309,13 @@ async fn list(
     section: String,
     name: Option<String>,
 ) -> Answer<api::SiteObjects> {
-    let (row, editor) = (active(context)?, editor(context)?);
+    let (row, editor) = (context.site_row()?, editor(context)?);
     let draft = open(context, &row.site, &row.text).await?;
     blocking(context, move || {
         editor.list(&draft, row.version, &section, name.as_deref())
     })
     .await
     .map(Json)
-}
-
-pub(crate) fn active(context: &NodeContext) -> Result<Arc<SiteRow>, Refused> {
-    let row = context.state.read().sites.values().next().cloned();
-    row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))
 }
 
 /// Opens a version with its extension tables.

@@ -24,8 +24,7 @@ pub(crate) struct Lacking {
 /// Puts secrets of the site in force in the place of files that did not come along. Where there is none, the reader of
 /// the site reports the file as missing.
 pub(crate) fn stand_in(context: &NodeContext, upload: &mut api::SiteUpload) -> Lacking {
-    let present = context.state.read().sites.values().next().cloned();
-    let present = present.map(|row| Arc::clone(&row.site)).unwrap_or_default();
+    let present = context.site().unwrap_or_default();
     let mut files = secret_files(&upload.text);
     files.retain(|file| !upload.attachments.contains_key(&file.path));
     let mut known: BTreeMap<&str, Option<String>> = BTreeMap::new();

@@ -8,7 +8,8 @@ use strowger_core::call::cdr::CdrRow;
 use strowger_core::crm::{self, Customer};
 use strowger_core::ids::{ClientName, TenantId};
 use strowger_core::outbound::task::keys::dnc_list;
-use strowger_core::ports::{Row, RowsRead, Table};
+use strowger_core::ports::{RowsRead, Table};
+use strowger_core::scan::scan_all;
 use strowger_core::security::tenure::{NameHandover, NameKind, NameTerm};
 use strowger_core::site::Site;
 use strowger_core::state::{State, decode_row};
@@ -18,8 +19,6 @@ use strowger_platform::fault::{Fault, code};
 use strowger_service::NodeContext;
 use strowger_service::crm::customers::reading;
 use strowger_service::error::Refused;
-
-use crate::limits;
 
 /// How the warning about the voicemail of a name that changes hands begins.
 pub(super) const VOICEMAIL_WARNING: &str = "the previous holder's voicemail";
@@ -121,11 +120,11 @@ fn client_data(
     let mut statements = statement_key(tenant, client, TimeMs(0));
     statements.truncate(statements.len() - size_of::<u64>());
     let has_cdrs = |span: &Range<u64>| {
-        scan(
+        scan_all(
             rows,
             Table::Cdr,
             Vec::new(),
-            Some(&span.start.saturating_sub(1).to_be_bytes()),
+            Some(span.start.saturating_sub(1).to_be_bytes().into()),
         )
         .filter_map(|(_, value)| decode_row::<CdrRow>(&value))
         .take_while(|cdr| cdr.id.0 < span.end)
@@ -138,22 +137,9 @@ fn client_data(
     } else if spans.iter().any(has_cdrs) {
         Some("CDRs")
     } else {
-        scan(rows, Table::Customer, crm::keys::customers(tenant), None)
+        scan_all(rows, Table::Customer, crm::keys::customers(tenant), None)
             .filter_map(|(_, value)| decode_row::<Customer>(&value))
             .any(|customer| customer.profile.client.as_ref() == Some(client))
             .then_some("customers")
     }
-}
-
-fn scan<'r>(
-    rows: &'r dyn RowsRead,
-    table: Table,
-    prefix: Vec<u8>,
-    after: Option<&[u8]>,
-) -> impl Iterator<Item = Row> + use<'r> {
-    let first = rows.scan(table, &prefix, after, limits::PAGE_MAX);
-    let pages = std::iter::successors(Some(first), move |page| {
-        Some(rows.scan(table, &prefix, Some(&page.last()?.0), limits::PAGE_MAX))
-    });
-    pages.flatten()
 }

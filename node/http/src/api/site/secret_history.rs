@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strowger_core::ids::{Extension, TenantId};
 use strowger_core::ports::{RowsRead, Table};
+use strowger_core::scan::scan_all;
 use strowger_core::site::Site;
 use strowger_core::state::engine::store::{
     EARLIER_SECRETS, account_secret, earlier_secret, look_up_secret, of_earlier_secret, secret_key,
@@ -17,9 +18,6 @@ use strowger_site::kept::SecretOf;
 use strowger_site::range;
 
 use super::versions::Secret;
-
-/// Rows read at once.
-const PAGE: usize = 1_024;
 
 /// The secrets of an earlier version.
 pub(crate) struct Returning {
@@ -162,28 +160,19 @@ impl Kept<'_> {
     fn aside_since(&self, version: u64) -> BTreeMap<Extension, Secret> {
         let prefix = secret_key(self.tenant, &Extension::from(EARLIER_SECRETS));
         let mut found = BTreeMap::new();
-        let mut after: Option<Vec<u8>> = None;
-        loop {
-            let page = self
-                .rows
-                .scan(Table::Secret, &prefix, after.as_deref(), PAGE);
-            let Some((last, _)) = page.last() else {
-                return found;
-            };
-            after = Some(last.clone());
-            for (key, sealed) in page {
-                let key = std::str::from_utf8(&key).ok();
-                let aside = key.and_then(|key| Some(key.split_once('\0')?.1));
-                let of = aside.and_then(|aside| Some((aside, of_earlier_secret(aside)?)));
-                // The first one from that version on was in force with it: they come in the order of versions.
-                if let Some((aside, (name, last))) = of
-                    && last >= version
-                {
-                    let secret = (Extension::from(aside), sealed);
-                    found.entry(name).or_insert(secret);
-                }
+        for (key, sealed) in scan_all(self.rows, Table::Secret, prefix, None) {
+            let key = std::str::from_utf8(&key).ok();
+            let aside = key.and_then(|key| Some(key.split_once('\0')?.1));
+            let of = aside.and_then(|aside| Some((aside, of_earlier_secret(aside)?)));
+            // The first one from that version on was in force with it: they come in the order of versions.
+            if let Some((aside, (name, last))) = of
+                && last >= version
+            {
+                let secret = (Extension::from(aside), sealed);
+                found.entry(name).or_insert(secret);
             }
         }
+        found
     }
 }
 

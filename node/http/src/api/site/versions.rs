@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use base64::Engine as _;
 use strowger_api as api;
 use strowger_api::ops::{Rollback, SiteQuery};
@@ -23,7 +23,9 @@ use strowger_platform::fault::{Fault, code};
 use strowger_platform::secrets::{Credentials, password};
 use strowger_service::commit::{applied, commit, defect};
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::{Bypass, Unscoped};
 use strowger_service::security::principal::about;
+use strowger_service::site::inactive_level;
 use strowger_service::{NodeContext, tenant};
 use strowger_site as site;
 use strowger_site::diff::{self, Difference, difference};
@@ -35,14 +37,13 @@ use crate::api::cluster::host_checks::{Named, addresses_fit};
 use crate::api::ivr::tts::site_voice;
 use crate::limits;
 
-type Shared = State<Arc<NodeContext>>;
 type Answer<T> = Result<Json<T>, Refused>;
 
 /// How the warning about the messages in removed voicemail boxes begins.
 pub(crate) const VOICEMAIL_WARNING: &str = "removed voicemail boxes contain";
 
 pub async fn upload(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Body(mut upload): Body<api::SiteUpload>,
 ) -> Answer<api::SiteChange> {
     let (dry_run, file) = (upload.dry_run, upload.file.clone());
@@ -469,7 +470,7 @@ pub(crate) async fn apply(
         base: plan.base,
         secrets,
     };
-    let has_level_2 = context.state.read().has_level(2);
+    let has_level_2 = context.has_level(2);
     if let Some(key) = site.site.level_2_key().filter(|_| !has_level_2) {
         return Err(Refused(inactive_level(key, 2)));
     }
@@ -487,18 +488,11 @@ pub(crate) async fn apply(
     }
 }
 
-pub(crate) fn inactive_level(key: &str, level: u32) -> Fault {
-    let what = format!("{key} requires feature level {level}, which is not active yet");
-    Fault::new(code::REFUSED, what, "upgrade all nodes first")
-}
-
 pub async fn current(
-    State(context): Shared,
+    Unscoped(context): Unscoped,
     Query(part): Query<SiteQuery>,
 ) -> Answer<api::SiteVersion> {
-    let row = context.state.read().sites.values().next().cloned();
-    let row =
-        row.ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?;
+    let row = context.site_row()?;
     let mut shown = version(&row, row.version, part.file.is_none());
     if let Some(path) = part.file {
         shown.content = Some(files::content(&context, &row.site, &path).await?);
@@ -506,7 +500,7 @@ pub async fn current(
     Ok(Json(shown))
 }
 
-pub async fn history(State(context): Shared) -> Answer<Vec<api::SiteVersion>> {
+pub async fn history(Bypass(context): Bypass) -> Answer<Vec<api::SiteVersion>> {
     let current = context.state.read().sites.values().next().cloned();
     let Some(current) = current else {
         return Ok(Json(Vec::new()));
@@ -540,11 +534,11 @@ fn version(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
 }
 
 pub async fn rollback(
-    State(context): Shared,
+    Bypass(context): Bypass,
     Body(wish): Body<Rollback>,
 ) -> Answer<api::SiteChange> {
     await_version(&context, wish.base.unwrap_or(0)).await;
-    let active = edits::active(&context)?;
+    let active = context.site_row()?;
     let (tenant, base) = (active.site.tenant.clone(), active.version);
     check_base(wish.base, base)?;
     let imported = site::import::imported(&active.site, &active.text);
@@ -587,7 +581,7 @@ pub async fn rollback(
     };
     let mut plan = plan(&context, &read.site, base);
     plan.rollback = Some(version);
-    if context.state.read().has_level(3) {
+    if context.has_level(3) {
         plan.warn_of_voicemail(&context, &read.site);
     }
     plan.warnings

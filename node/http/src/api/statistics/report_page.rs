@@ -1,9 +1,8 @@
 //! The HTML report, as a page with filters and as a file.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
@@ -14,16 +13,12 @@ use strowger_document::{Cell, Document, Field, Form};
 use strowger_reporting::format::{translator, url};
 use strowger_reporting::overview::{self, Request};
 use strowger_reporting::statements::language_of;
-use strowger_service::NodeContext;
 use strowger_service::commit::defect;
 use strowger_service::error::Refused;
-use strowger_service::security::principal::{Bearer, scope};
+use strowger_service::reader::{Bypass, Reader};
 use strowger_statistics::{By, Of, period, written};
 
 use super::statements::sees_costs;
-use crate::api::call::cdrs::zone;
-
-type Shared = State<Arc<NodeContext>>;
 
 const PATH: &str = ops::report_page::OPERATION.path;
 
@@ -61,13 +56,17 @@ fn given(text: &str) -> Option<&str> {
 }
 
 pub async fn file(
-    State(context): Shared,
+    reader: Reader,
     Query(selection): Query<ReportQuery>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let language = language(&context, &selection.language, &headers)?;
-    let origin = overview::public_origin(&context.state.read()).or_else(|| origin_of(&headers));
-    let document = build(&context, &selection, language, origin).await?;
+    let language = language(&reader, &selection.language, &headers)?;
+    let origin = reader
+        .site()
+        .ok()
+        .and_then(|site| Some(site.web.as_ref()?.origin()))
+        .or_else(|| origin_of(&headers));
+    let document = build(&reader, &selection, language, origin).await?;
     let attachment = [(
         header::CONTENT_DISPOSITION,
         "attachment; filename=\"report.html\"",
@@ -77,14 +76,14 @@ pub async fn file(
 
 /// Shows a period's report in the browser.
 pub async fn page(
-    State(context): Shared,
+    reader: Reader,
     Query(selection): Query<ReportQuery>,
     headers: HeaderMap,
 ) -> Result<Response, Refused> {
-    let language = language(&context, &selection.language, &headers)?;
+    let language = language(&reader, &selection.language, &headers)?;
     let t = translator(language);
     let (mut document, error) =
-        match build(&context, &selection, language, Some(String::new())).await {
+        match build(&reader, &selection, language, Some(String::new())).await {
             Ok(document) => (document, None),
             Err(error) => {
                 let title = t("Report", "报表").to_owned();
@@ -107,18 +106,18 @@ pub async fn page(
             other,
         )
     });
-    document.form = Some(form(&context, &selection, language));
+    document.form = Some(form(&reader, &selection, language));
     respond(document, error).await
 }
 
 async fn build(
-    context: &Arc<NodeContext>,
+    reader: &Reader,
     selection: &ReportQuery,
     language: Language,
     origin: Option<String>,
 ) -> Result<Document, Refused> {
     let text = selected_period(selection);
-    let period = period::parse(&text, context.now(), &zone(context)).ok_or_else(|| {
+    let period = period::parse(&text, reader.now(), &reader.zone()).ok_or_else(|| {
         Refused::bad_request(
             format!("invalid period \"{text}\""),
             &format!("use {}", period::FORMS),
@@ -135,8 +134,8 @@ async fn build(
         }
     };
     let resolve = |of: Of, word: &str| -> Result<Option<String>, Refused> {
-        let known = visible(context, of);
-        match context.named(of, given(word))? {
+        let known = reader.subjects(of);
+        match reader.named(of, given(word))? {
             Some(name) if !known.contains(&name) => Err(Refused::unknown(
                 of.as_str(),
                 &name,
@@ -150,33 +149,22 @@ async fn build(
         by,
         queue: resolve(Of::Queue, &selection.queue)?,
         client: resolve(Of::Client, &selection.client)?,
-        scope: scope(),
+        scope: reader.scope.clone(),
         sees_costs: sees_costs(),
-        sees_segments: Bearer::present()?.sees_names(),
+        sees_segments: reader.sees_names(),
         language,
         origin,
     };
     let next = "choose a shorter period, a longer interval or one queue";
-    overview::build(context, request)
+    overview::build(&Bypass::of(reader), request)
         .await
         .map_err(|what| Refused::bad_request(what, next))
 }
 
-/// The queues or clients in the bearer's scope.
-fn visible(context: &NodeContext, of: Of) -> Vec<String> {
-    let (scope, state) = (scope(), context.state.read());
-    let names = strowger_statistics::subjects(&state, of)
-        .into_iter()
-        .map(|(_, name)| name);
-    names
-        .filter(|name| scope.sees_figures(&state, of, name))
-        .collect()
-}
-
-fn form(context: &NodeContext, selection: &ReportQuery, language: Language) -> Form {
+fn form(reader: &Reader, selection: &ReportQuery, language: Language) -> Form {
     let (t, zone, period) = (
         translator(language),
-        zone(context),
+        reader.zone(),
         selected_period(selection),
     );
     let presets = [
@@ -207,7 +195,7 @@ fn form(context: &NodeContext, selection: &ReportQuery, language: Language) -> F
         Some(download),
     ));
     let day = |at: TimeMs| written(at, &zone, "%Y-%m-%d");
-    let (first, last) = match period::parse(&period, context.now(), &zone) {
+    let (first, last) = match period::parse(&period, reader.now(), &zone) {
         Some((from, to)) => (day(from), day(to.before(1))),
         None => (selection.first.clone(), selection.last.clone()),
     };
@@ -234,7 +222,8 @@ fn form(context: &NodeContext, selection: &ReportQuery, language: Language) -> F
     ] {
         let mut options = vec![(String::new(), t("All", "全部").to_owned())];
         options.extend(
-            visible(context, of)
+            reader
+                .subjects(of)
                 .into_iter()
                 .map(|name| (name.clone(), name)),
         );
@@ -254,14 +243,14 @@ fn form(context: &NodeContext, selection: &ReportQuery, language: Language) -> F
 
 /// The requested language, else the browser's, else that of the site's country.
 pub(crate) fn language(
-    context: &NodeContext,
+    reader: &Reader,
     word: &str,
     headers: &HeaderMap,
 ) -> Result<Language, Refused> {
     if word.is_empty() {
         let accepted = headers.get(header::ACCEPT_LANGUAGE);
         let preferred = accepted.and_then(|value| Language::parse(value.to_str().ok()?.get(..2)?));
-        return Ok(preferred.unwrap_or_else(|| language_of(&context.state.read())));
+        return Ok(preferred.unwrap_or_else(|| language_of(&Bypass::of(reader).state.read())));
     }
     Language::parse(word).ok_or_else(|| {
         Refused::bad_request(format!("unsupported language \"{word}\""), "use en or zh")

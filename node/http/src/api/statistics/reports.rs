@@ -1,10 +1,8 @@
 //! Figures, live and by intervals, made by [`strowger_statistics`]; the same in files, and the reports that
 //! the exchange writes by itself.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use jiff::tz::TimeZone;
@@ -18,37 +16,21 @@ use strowger_delivery::report_files::Made;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::masking::Mask;
 use strowger_reporting::reports::{self, Contents, Table};
-use strowger_service::NodeContext;
 use strowger_service::error::Refused;
-use strowger_service::security::principal::scope;
+use strowger_service::reader::{Bypass, Reader, Unscoped};
 use strowger_statistics::Wanted;
 
-type Shared = State<Arc<NodeContext>>;
 type List = Result<Json<Vec<api::Figures>>, Refused>;
 
-pub async fn figures(State(context): Shared, Query(live): Query<StatisticsQuery>) -> List {
-    let (now, name) = (context.now(), context.named(live.of, live.name.as_deref())?);
-    let (scope, state) = (scope(), context.state.read());
-    let mut list = strowger_statistics::live_for(&state, live.of, now, &scope);
-    list.retain(|one| scope.sees_figures(&state, live.of, &one.name));
-    if let Some(name) = &name {
-        if !list.iter().any(|one| one.name == *name) {
-            let known = list.iter().map(|one| one.name.as_str());
-            return Err(Refused::unknown("statistics for", name, known));
-        }
-        list.retain(|one| one.name == *name);
-    }
-    Ok(Json(list))
+pub async fn figures(reader: Reader, Query(live): Query<StatisticsQuery>) -> List {
+    reader.live_statistics(&live)
 }
 
 /// The intervals that a request means, and the time zone of the tenant.
-fn wanted(context: &NodeContext, asked: IntervalQuery) -> Result<(Wanted, TimeZone), Refused> {
-    let name = context.named(asked.of, asked.name.as_deref())?;
-    let now = context.now();
-    let state = context.state.read();
-    let tenant = strowger_service::tenant(&state);
-    let zone = tenant.map(|tenant| strowger_statistics::zone_of(&state, &tenant));
-    let zone = zone.unwrap_or(TimeZone::UTC);
+fn wanted(reader: &Reader, asked: IntervalQuery) -> Result<(Wanted, TimeZone), Refused> {
+    let name = reader.named(asked.of, asked.name.as_deref())?;
+    let now = reader.now();
+    let zone = reader.zone();
     let moment = |text: Option<&String>, default: TimeMs| match text.map(String::as_str) {
         None => Ok(default),
         Some(text) => strowger_statistics::relative_moment(text, now, &zone).ok_or_else(|| {
@@ -70,37 +52,12 @@ fn wanted(context: &NodeContext, asked: IntervalQuery) -> Result<(Wanted, TimeZo
     Ok((wanted, zone))
 }
 
-pub async fn intervals(State(context): Shared, Query(asked): Query<IntervalQuery>) -> List {
-    let (wanted, _) = wanted(&context, asked)?;
-    let (of, now, scope) = (wanted.of, context.now(), scope());
-    let (sources, is_hidden) = {
-        let state = context.state.read();
-        let is_hidden = |name: &String| !scope.sees_figures(&state, of, name);
-        let is_hidden = wanted.name.as_ref().is_some_and(is_hidden);
-        (
-            strowger_statistics::sources(&state, &wanted, now, &scope),
-            is_hidden,
-        )
-    };
-    if let (Some(name), true) = (&wanted.name, is_hidden || sources.is_empty()) {
-        return Err(Refused::not_found(format!("statistics for {name}")));
-    }
-    let rows = context.cluster.rows();
-    let reading = tokio::task::spawn_blocking(move || {
-        let sources = strowger_statistics::quality::with_scores(&*rows, sources, &wanted);
-        strowger_statistics::intervals(&*rows, sources, &wanted)
-    })
-    .await;
-    let list = reading.map_err(|error| strowger_service::commit::defect(&error))?;
-    let next = "narrow the range, or specify one queue or agent";
-    let mut list = list.map_err(|error| Refused::bad_request(error.to_string(), next))?;
-    let state = context.state.read();
-    list.retain(|one| scope.sees_figures(&state, of, &one.name));
-    Ok(Json(list))
+pub async fn intervals(reader: Reader, Query(asked): Query<IntervalQuery>) -> List {
+    reader.intervals(wanted(&reader, asked)?.0).await
 }
 
 pub async fn file(
-    State(context): Shared,
+    reader: Reader,
     Query(asked): Query<IntervalQuery>,
     Query(form): Query<ExportQuery>,
 ) -> Result<Response, Refused> {
@@ -114,15 +71,15 @@ pub async fn file(
         let what = format!("invalid file format \"{word}\"");
         Refused::bad_request(what, "use xlsx or csv")
     })?;
-    let (wanted, zone) = wanted(&context, asked)?;
+    let (wanted, zone) = wanted(&reader, asked)?;
     let table = Table {
         contents: Contents::Figures(wanted),
-        scope: scope(),
+        scope: reader.scope.clone(),
         mask: Mask::default(),
         format,
         zone,
     };
-    let made = reports::make(Arc::clone(&context), table).await;
+    let made = reports::make(Bypass::of(&reader), table).await;
     sent(made, reports::kind(format)).await
 }
 
@@ -141,7 +98,7 @@ pub(crate) async fn sent(
     Ok(([(header::CONTENT_TYPE, kind)], bytes).into_response())
 }
 
-pub async fn list(State(context): Shared) -> Json<Vec<api::Report>> {
+pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Report>> {
     let state = context.state.read();
     let sites = state.sites.iter();
     let all = sites.flat_map(|(tenant, row)| {

@@ -1,27 +1,23 @@
 //! Training calls: ringing a trainee, the list of calls, and totals by agent.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Query, State};
+use axum::extract::Query;
 use strowger_api as api;
 use strowger_api::ops::TrainingQuery;
 use strowger_core::ids::AgentId;
 use strowger_core::limits::DAY_MS;
 use strowger_core::state::command::{Command, Reply};
 use strowger_core::time::TimeMs;
-use strowger_core::training::Training;
+use strowger_core::training::TrainingRow;
 use strowger_reporting::training;
-use strowger_service::NodeContext;
-use strowger_service::commit::{commit, unexpected};
-use strowger_service::crm::customers::reading;
+use strowger_service::commit::unexpected;
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::Reader;
 use strowger_service::security::access_scope::Thing;
-use strowger_service::security::principal::{about, scope};
+use strowger_service::security::principal::about;
 use strowger_statistics::Of;
 
-use super::call::cdrs::{moment, site, zone};
-use crate::limits;
+use super::call::cdrs::moment;
 
 routes! {
     training_call => start,
@@ -29,18 +25,16 @@ routes! {
     training_report => report,
 }
 
-type Shared = State<Arc<NodeContext>>;
-
 const DEFAULT_PERIOD_MS: u64 = 30 * DAY_MS;
 
 pub async fn start(
-    State(context): Shared,
+    reader: Reader,
     Body(new): Body<api::NewTrainingCall>,
 ) -> Result<Json<serde_json::Value>, Refused> {
-    let agent = context.named(Of::Agent, Some(new.agent.as_str()))?;
-    let agent = agent.filter(|agent| scope().sees(&context.state.read(), Thing::Agent(agent)));
+    let agent = reader.named(Of::Agent, Some(new.agent.as_str()))?;
+    let agent = agent.filter(|agent| reader.sees(Thing::Agent(agent)));
     let (agent, site) = agent
-        .zip(site(&context))
+        .zip(reader.site().ok())
         .ok_or_else(|| Refused::not_found(format!("agent {}", new.agent)))?;
     if !site.training.contains_key(&new.scenario) {
         let known: Vec<&str> = site.training.keys().map(String::as_str).collect();
@@ -55,42 +49,41 @@ pub async fn start(
     }
     about(&format!("{agent} {}", new.scenario));
     let command = Command::TrainingCall(site.tenant.clone(), AgentId::from(agent), new.scenario);
-    match commit(&context, &command, limits::COMMIT_DEADLINE).await? {
+    match reader.commit(&command).await? {
         Reply::Call { call, .. } => Ok(Json(serde_json::json!({ "call": call.to_string() }))),
         other => Err(unexpected(&other)),
     }
 }
 
 pub async fn list(
-    State(context): Shared,
+    reader: Reader,
     Query(query): Query<TrainingQuery>,
 ) -> Result<Json<Vec<api::TrainingCall>>, Refused> {
-    let (agent, zone, scope) = (
-        context.named(Of::Agent, query.agent.as_deref())?,
-        zone(&context),
-        scope(),
-    );
+    let agent = reader.named(Of::Agent, query.agent.as_deref())?;
+    let zone = reader.zone();
     let to = moment(query.to.as_deref(), &zone)?;
     let from = moment(query.from.as_deref(), &zone)?
-        .unwrap_or(to.unwrap_or(context.now()).before(DEFAULT_PERIOD_MS));
-    let is_wanted = move |call, one: &Training| {
-        scope.sees_training(call, one)
-            && agent
-                .as_deref()
-                .is_none_or(|agent| one.agent.as_str() == agent)
-    };
+        .unwrap_or(to.unwrap_or(reader.now()).before(DEFAULT_PERIOD_MS));
     let period = from..to.unwrap_or(TimeMs(u64::MAX));
-    reading(&context, move |rows| {
-        training::calls(rows, period, is_wanted)
-    })
-    .await
-    .map(Json)
+    reader
+        .blocking(move |reader| {
+            let mut calls: Vec<_> = reader
+                .scan::<TrainingRow>(Vec::new(), None)
+                .filter(|row| period.contains(&row.started_at))
+                .filter(|row| agent.iter().all(|id| row.training.agent.as_str() == id))
+                .map(|row| reader.training_call(row))
+                .collect();
+            calls.reverse();
+            calls
+        })
+        .await
+        .map(Json)
 }
 
 pub async fn report(
-    context: Shared,
+    reader: Reader,
     query: Query<TrainingQuery>,
 ) -> Result<Json<Vec<api::TrainingTotals>>, Refused> {
-    let Json(calls) = list(context, query).await?;
+    let Json(calls) = list(reader, query).await?;
     Ok(Json(training::totals(&calls)))
 }

@@ -1,33 +1,23 @@
 //! Transcripts: reading, search, and transcription on request. Whoever may hear a recording may read its transcript.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::Json;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query};
 use strowger_api as api;
 use strowger_api::ops::TranscriptQuery;
-use strowger_core::number::DIGITS_MIN;
-use strowger_core::ports::{RowsRead, Table};
 use strowger_core::recording::RecordingRow;
 use strowger_core::state::command::Command;
-use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
-use strowger_core::transcript::text::{Phrase, Words, mask_digits};
+use strowger_core::transcript::text::{Phrase, Words};
 use strowger_core::transcript::{Speaker, TranscriptChange, TranscriptRow, Utterance};
-use strowger_platform::masking::{HIDDEN, Mask};
-use strowger_service::NodeContext;
-use strowger_service::commit::{commit, note};
-use strowger_service::crm::customers::reading;
 use strowger_service::error::Refused;
+use strowger_service::reader::Reader;
 use strowger_service::recording::links::word;
-use strowger_service::security::principal::Bearer;
 use strowger_statistics::Of;
 use tokio::sync::Semaphore;
 
-use super::call::cdrs::{cursor, moment, site, zone};
-use super::recording::find;
-use super::reverse_scan::Backward;
+use super::call::cdrs::{cursor, moment};
 use crate::limits;
 
 routes! {
@@ -36,8 +26,6 @@ routes! {
     transcript_request => request,
 }
 
-type Shared = State<Arc<NodeContext>>;
-
 /// A search is a scan. After this time, it returns what it has, with a cursor.
 const SCAN_TIME: Duration = Duration::from_secs(1);
 const QUERY_BYTES: usize = 256;
@@ -45,62 +33,63 @@ const QUERY_BYTES: usize = 256;
 static SCANNING: Semaphore = Semaphore::const_new(1);
 
 pub async fn show(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
 ) -> Result<Json<api::Transcript>, Refused> {
-    let transcript = view(&context, &find(&context, &id)?)?;
+    let transcript = view(&reader, &reader.find_recording(&id)?)?;
     if !transcript.segments.is_empty() {
-        audit(&context, &transcript.recording).await?;
+        audit(&reader, &transcript.recording).await?;
     }
     Ok(Json(transcript))
 }
 
 pub async fn request(
-    State(context): Shared,
+    reader: Reader,
     Path(id): Path<String>,
 ) -> Result<Json<serde_json::Value>, Refused> {
-    let id = find(&context, &id)?.id;
-    if site(&context).is_none_or(|site| site.transcription.is_empty()) {
+    let id = reader.find_recording(&id)?.id;
+    if reader
+        .site()
+        .ok()
+        .is_none_or(|site| site.transcription.is_empty())
+    {
         return Err(Refused::bad_request(
             "transcription is off",
             "add a [[transcription]] section to the site file",
         ));
     }
-    commit(
-        &context,
-        &Command::Transcript(id, TranscriptChange::Request),
-        limits::COMMIT_DEADLINE,
-    )
-    .await?;
+    reader
+        .commit(&Command::Transcript(id, TranscriptChange::Request))
+        .await?;
     Ok(Json(serde_json::json!({ "id": id.to_string() })))
 }
 
 pub async fn search(
-    State(context): Shared,
+    reader: Reader,
     Query(query): Query<TranscriptQuery>,
 ) -> Result<Json<api::TranscriptPage>, Refused> {
-    let end = strowger_core::ids::mint(context.cluster.figures().applied + 1, 0);
+    let end = reader.next_id();
     let before = cursor(query.before.as_deref())?.unwrap_or(end).min(end);
-    let search = Search::new(&context, query)?;
+    let search = Search::new(&reader, query)?;
     if !search.terms.is_empty() {
-        audit(&context, "search").await?;
+        audit(&reader, "search").await?;
     }
     let permit = SCANNING.acquire().await;
-    let scan = reading(&context, move |rows| {
+    let scan = reader.blocking(move |reader| {
         let _permit = permit;
-        search.page(rows, before)
+        search.page(reader, before)
     });
     scan.await.map(Json)
 }
 
-/// A recording's transcript as the bearer may see it. The caller has checked the scope.
-fn view(context: &NodeContext, recording: &RecordingRow) -> Result<api::Transcript, Refused> {
-    let row = TranscriptRow::read(&*context.cluster.rows(), recording.id);
-    let mut row =
-        row.ok_or_else(|| Refused::not_found(format!("transcript of {}", recording.id)))?;
-    mask(&mut row, &Bearer::present()?.mask);
+/// A recording's transcript as the bearer may see it.
+fn view(reader: &Reader, recording: &RecordingRow) -> Result<api::Transcript, Refused> {
+    let mut row: TranscriptRow = reader.find(&recording.id.to_string())?;
     if let Some(name) = &row.pending_at
-        && site(context).is_none_or(|site| !site.transcription.contains_key(name))
+        && reader
+            .site()
+            .ok()
+            .is_none_or(|site| !site.transcription.contains_key(name))
     {
         row.error = Some(format!(
             "transcription {name} is no longer configured; request the transcript again"
@@ -110,24 +99,9 @@ fn view(context: &NodeContext, recording: &RecordingRow) -> Result<api::Transcri
 }
 
 /// Writes an audit entry, once an hour for each token and subject.
-async fn audit(context: &NodeContext, subject: &str) -> Result<(), Refused> {
-    let reader = format!("{} transcript {subject}", word(Bearer::present()?.author));
-    if !context.heard.is_noted(&reader, context.now()) {
-        note(context).await?;
-        context.heard.note(reader, context.now());
-    }
-    Ok(())
-}
-
-/// Names cannot be told from other words, so a role that sees no names sees no text.
-fn mask(row: &mut TranscriptRow, mask: &Mask) {
-    if mask.hides_names() || mask.hides_content() {
-        row.utterances
-            .iter_mut()
-            .for_each(|one| HIDDEN.clone_into(&mut one.text));
-    } else if !mask.is_open() {
-        mask_digits(&mut row.utterances, DIGITS_MIN);
-    }
+async fn audit(reader: &Reader, subject: &str) -> Result<(), Refused> {
+    let key = format!("{} transcript {subject}", word(reader.author));
+    reader.audit_once(key).await
 }
 
 fn shown<'u>(
@@ -161,13 +135,12 @@ struct Search {
     speaker: Option<Speaker>,
     from: Option<TimeMs>,
     to: Option<TimeMs>,
-    bearer: Bearer,
 }
 
 impl Search {
-    fn new(context: &NodeContext, mut query: TranscriptQuery) -> Result<Self, Refused> {
-        query.queue = context.named(Of::Queue, query.queue.as_deref())?;
-        query.agent = context.named(Of::Agent, query.agent.as_deref())?;
+    fn new(reader: &Reader, mut query: TranscriptQuery) -> Result<Self, Refused> {
+        query.queue = reader.named(Of::Queue, query.queue.as_deref())?;
+        query.agent = reader.named(Of::Agent, query.agent.as_deref())?;
         let text = query.q.as_deref().unwrap_or_default();
         let terms = Phrase::terms(text);
         if text.len() > QUERY_BYTES || terms.is_empty() && !text.is_empty() {
@@ -192,36 +165,31 @@ impl Search {
                 "use pending, done or failed",
             ));
         }
-        let zone = zone(context);
+        let zone = reader.zone();
         Ok(Self {
             terms,
             speaker: speaker.transpose()?,
             from: moment(query.from.as_deref(), &zone)?,
             to: moment(query.to.as_deref(), &zone)?,
-            bearer: Bearer::present()?,
             query,
         })
     }
 
     /// Walks the recordings, whose rows are small, and reads only the transcripts of those that pass the filters.
-    fn page(&self, rows: &dyn RowsRead, before: u64) -> api::TranscriptPage {
+    fn page(&self, reader: &Reader, before: u64) -> api::TranscriptPage {
         let wanted = self
             .query
             .last
             .unwrap_or(limits::PAGE_DEFAULT)
             .clamp(1, limits::PAGE_MAX);
-        let (mut pages, started) = (Backward::new(Table::Recording, before), Instant::now());
-        let all = std::iter::repeat_with(|| pages.page(rows))
-            .take_while(|page| !page.is_empty())
-            .flatten();
-        let recordings = all.filter_map(|(_, value)| decode_row::<RecordingRow>(&value));
+        let started = Instant::now();
         let mut found = api::TranscriptPage::default();
-        for recording in recordings.take_while(|row| Some(row.began_at) >= self.from) {
-            if self.covers(&recording) {
-                found.transcripts.extend(self.hit(rows, &recording));
+        for (id, recording) in reader.recordings(before, self.from) {
+            if let Some(recording) = recording.filter(|row| self.covers(row)) {
+                found.transcripts.extend(self.hit(reader, &recording));
             }
             if found.transcripts.len() == wanted || started.elapsed() > SCAN_TIME {
-                found.cursor = Some(hex::encode(recording.id.0.to_be_bytes()));
+                found.cursor = Some(hex::encode(id.0.to_be_bytes()));
                 break;
             }
         }
@@ -232,14 +200,14 @@ impl Search {
         let has_queue = |name: &str| row.attribution().has_queue(name);
         let has_agent = |name: &str| row.attribution().has_agent(name);
         row.training.is_none()
-            && self.bearer.scope.sees_recording(row)
             && self.to.is_none_or(|to| row.began_at < to)
             && self.query.queue.as_deref().is_none_or(has_queue)
             && self.query.agent.as_deref().is_none_or(has_agent)
     }
 
-    fn hit(&self, rows: &dyn RowsRead, recording: &RecordingRow) -> Option<api::Transcript> {
-        let mut row = TranscriptRow::read(rows, recording.id)
+    fn hit(&self, reader: &Reader, recording: &RecordingRow) -> Option<api::Transcript> {
+        let row = reader
+            .row::<TranscriptRow>(recording.id)
             .filter(|row| {
                 self.query
                     .state
@@ -252,8 +220,6 @@ impl Search {
                     .as_ref()
                     .is_none_or(|rule| row.keywords.contains(rule))
             })?;
-        // Before matching, or a search would reveal what is masked.
-        mask(&mut row, &self.bearer.mask);
         let words = Words::spoken(&row.utterances, self.speaker);
         let mut matches = self
             .terms

@@ -1,24 +1,18 @@
 //! Trunks and the state of their destinations.
 
-use std::sync::Arc;
-
 use axum::Json;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use strowger_api as api;
-use strowger_service::error::Refused;
+use strowger_service::named::{One, one};
+use strowger_service::reader::Unscoped;
 use strowger_service::{NodeContext, view};
-
-use super::named::one;
 
 routes! {
     trunk_list => trunks,
     trunk_show => trunk,
 }
 
-type Shared = State<Arc<NodeContext>>;
-type One<T> = Result<Json<T>, Refused>;
-
-pub async fn trunks(State(context): Shared) -> Json<Vec<api::Trunk>> {
+pub async fn trunks(Unscoped(context): Unscoped) -> Json<Vec<api::Trunk>> {
     Json(all_trunks(&context))
 }
 
@@ -42,7 +36,7 @@ fn all_trunks(context: &NodeContext) -> Vec<api::Trunk> {
     list
 }
 
-pub async fn trunk(State(context): Shared, Path(name): Path<String>) -> One<api::Trunk> {
+pub async fn trunk(Unscoped(context): Unscoped, Path(name): Path<String>) -> One<api::Trunk> {
     let list = all_trunks(&context);
     one(list, "trunk", &name, |trunk| &trunk.name)
 }

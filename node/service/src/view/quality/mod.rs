@@ -11,6 +11,7 @@ use strowger_core::quality::store::{Index, indexed};
 use strowger_core::quality::{ReviewRow, ReviewState};
 use strowger_core::site::Site;
 use strowger_core::time::TimeMs;
+use strowger_core::training::TrainingRow;
 
 use super::acd::agent_name;
 use crate::security::access_scope::AccessScope;
@@ -158,4 +159,19 @@ pub(super) fn unread(
             indexed(rows, Index::AgentState(agent, ReviewState::Scored), None).take(UNREAD_MAX);
         unread.filter(|row| scope.sees_work(&row.work)).count() as u64
     })
+}
+
+/// A training call with its score.
+pub fn training_call(rows: &dyn RowsRead, row: TrainingRow) -> api::TrainingCall {
+    let (review, score_permille) = row.review(rows);
+    api::TrainingCall {
+        call: row.call.to_string(),
+        agent: row.training.agent.to_string(),
+        started_at: row.started_at.rfc3339(),
+        duration_ms: row.duration_ms,
+        recording: row.recording.map(|id| id.to_string()),
+        review: review.map(|id| id.to_string()),
+        score_permille,
+        scenario: row.training.scenario,
+    }
 }

@@ -1,11 +1,14 @@
 //! Recordings of calls, as lists and the screens of agents show them.
 
+use std::collections::BTreeSet;
+
 use strowger_api as api;
 use strowger_core::ids::{AgentId, RecordingId};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::recording::{RecordingRow, Review};
 use strowger_core::state::decode_row;
 use strowger_core::time::TimeMs;
+use strowger_core::voicemail::mailbox::MessageRow;
 
 use crate::limits;
 use crate::security::access_scope::AccessScope;
@@ -65,4 +68,10 @@ pub(super) fn reviewed(
         decode_row::<RecordingRow>(&row).filter(is_shown)
     });
     found.map(|row| recording(&row)).collect()
+}
+
+/// True if no node of the exchange has the sound of a message any more: somebody has tried to hear it, or this node has
+/// found it out and named it among the `lost` ones.
+pub fn has_lost_sound(row: &MessageRow, lost: &BTreeSet<RecordingId>) -> bool {
+    row.is_lost || lost.contains(&row.id)
 }

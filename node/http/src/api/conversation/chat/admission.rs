@@ -12,9 +12,10 @@ use strowger_core::conversation::Medium;
 use strowger_core::ids::{AccountId, TenantId};
 use strowger_core::site::{AccountSpec, Site};
 use strowger_platform::fault::{Fault, code};
+use strowger_service::NodeContext;
 use strowger_service::conversation::chat_limits::Rate;
 use strowger_service::error::Refused;
-use strowger_service::{NodeContext, tenant};
+use strowger_service::reader::{ApiState, Bypass};
 
 use crate::api::listen::Peer;
 use crate::api::pages;
@@ -33,16 +34,14 @@ struct ChatQuery {
     name: String,
 }
 
-impl FromRequestParts<Arc<NodeContext>> for Client {
+impl FromRequestParts<ApiState> for Client {
     type Rejection = Refused;
 
-    async fn from_request_parts(
-        parts: &mut Parts,
-        context: &Arc<NodeContext>,
-    ) -> Result<Self, Refused> {
+    async fn from_request_parts(parts: &mut Parts, state: &ApiState) -> Result<Self, Refused> {
+        let Ok(Bypass(context)) = Bypass::from_request_parts(parts, state).await;
         let Query(ChatQuery { name }) = Query::try_from_uri(&parts.uri)
             .map_err(|error| Refused::bad_request(error.body_text(), "use ?name=CHAT"))?;
-        let site = current_site(context).ok_or_else(|| unknown(&name))?;
+        let site = context.site().map_err(|_| unknown(&name))?;
         let mut chats = site.accounts.iter().filter(|(id, _)| {
             id.medium() == Medium::Chat && (name.is_empty() || id.name() == name)
         });
@@ -52,7 +51,7 @@ impl FromRequestParts<Arc<NodeContext>> for Client {
         // Apps and kiosks send no origin. The check only stops other websites from embedding the chat.
         if let Some(origin) = parts.headers.get(header::ORIGIN) {
             let origin = String::from_utf8_lossy(origin.as_bytes());
-            if !spec.chat.allows(&origin) && !is_hosted_page(context, &site, &parts.headers) {
+            if !spec.chat.allows(&origin) && !is_hosted_page(&context, &site, &parts.headers) {
                 let what = format!("origin {origin:.200} may not use chat {}", account.name());
                 return Err(Fault::new(
                     code::CHAT_NOT_ENABLED,
@@ -67,7 +66,7 @@ impl FromRequestParts<Arc<NodeContext>> for Client {
             address.ip()
         });
         Ok(Self {
-            context: Arc::clone(context),
+            context,
             tenant: site.tenant.clone(),
             account: account.clone(),
             address: client_address(peer, &parts.headers, &spec.chat.proxies),
@@ -77,7 +76,9 @@ impl FromRequestParts<Arc<NodeContext>> for Client {
 
 impl Client {
     pub(super) fn site(&self) -> Result<Arc<Site>, Refused> {
-        current_site(&self.context).ok_or_else(|| unknown(self.account.name()))
+        self.context
+            .site()
+            .map_err(|_| unknown(self.account.name()))
     }
 
     /// The current settings. A site change may have removed them.
@@ -96,11 +97,6 @@ impl Client {
     pub(super) fn count_request(&self) -> Result<(), Refused> {
         self.count(Rate::Requests(self.spec()?.chat.messages_per_minute))
     }
-}
-
-fn current_site(context: &NodeContext) -> Option<Arc<Site>> {
-    let state = context.state.read();
-    tenant(&state).and_then(|tenant| state.site(&tenant).cloned())
 }
 
 fn unknown(name: &str) -> Refused {

@@ -8,20 +8,18 @@ mod protocol;
 mod socket;
 mod visitor;
 
-use std::sync::Arc;
-
 use axum::body::Bytes;
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
-use axum::extract::{DefaultBodyLimit, Query, State};
+use axum::extract::{DefaultBodyLimit, Query};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router, middleware};
 use serde::Deserialize;
 use strowger_platform::fault::{Fault, code};
-use strowger_service::NodeContext;
 use strowger_service::error::{self, Refused};
+use strowger_service::reader::{ApiState, Bypass};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use self::admission::Client;
@@ -31,7 +29,7 @@ use crate::api::pages;
 use crate::limits;
 
 /// The routes, none of which needs a token.
-pub(crate) fn routes() -> Router<Arc<NodeContext>> {
+pub(crate) fn routes() -> Router<ApiState> {
     Router::new()
         .route("/chat", get(page))
         .route("/chat/widget.js", get(widget))
@@ -65,11 +63,7 @@ async fn widget() -> Response {
     (headers, include_str!("../../chat/widget.js")).into_response()
 }
 
-async fn page(
-    State(context): State<Arc<NodeContext>>,
-    _configured: Client,
-    request: HeaderMap,
-) -> Response {
+async fn page(Bypass(context): Bypass, _configured: Client, request: HeaderMap) -> Response {
     let policy = pages::policy(
         &admission::failover_nodes(&context, &request),
         pages::port(&request),

@@ -12,7 +12,6 @@ use strowger_core::state::command::Command;
 use strowger_dialplan::phone;
 use strowger_platform::fault::{Fault, code};
 use strowger_platform::secrets::secret_hash;
-use strowger_service::commit::commit;
 use strowger_service::conversation;
 use strowger_service::conversation::chat_limits::Rate;
 use strowger_service::crm::customers::reading;
@@ -292,7 +291,7 @@ impl Visitor {
             account: account.clone(),
             number,
         });
-        match commit(context, &command, limits::COMMIT_DEADLINE).await {
+        match context.commit(&command).await {
             Err(Refused(fault)) if fault.code == code::REFUSED => {
                 // The reason could reveal that somebody else has asked for this number.
                 tracing::warn!(code = code::CHAT_CALLBACK, %account, why = %fault.what, "callback request refused");

@@ -1,7 +1,7 @@
 //! The current session and its user's own account: password, TOTP, PIN and logout.
 
 use axum::Json;
-use axum::extract::{ConnectInfo, Request, State};
+use axum::extract::{ConnectInfo, Request};
 use axum::http::HeaderMap;
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use serde_json::{Value, json};
@@ -9,23 +9,24 @@ use strowger_api as api;
 use strowger_core::security::access::Author;
 use strowger_core::security::user::UserChange;
 use strowger_core::state::command::{Action, Command};
-use strowger_service::commit::{applied, commit};
+use strowger_service::commit::applied;
 use strowger_service::crm::fields;
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::{Bypass, Reader};
 use strowger_service::security::login::{self, credentials};
 use strowger_service::security::principal::{Bearer, about};
 use strowger_service::tenant;
 
-use super::{Peer, Shared, cookie, users};
-use crate::api::call::cdrs;
+use super::{Peer, cookie, users};
 use crate::api::desktop::session::own_agent;
-use crate::limits;
 
-pub async fn show(State(context): Shared) -> Result<Json<api::LoginSession>, Refused> {
+pub async fn show(Bypass(context): Bypass) -> Result<Json<api::LoginSession>, Refused> {
     let bearer = Bearer::present()?;
     let sessions = context.state.read().sessions_of(&bearer.name).len() as u64;
     let user = login::current_user(&context).ok();
-    let locale = cdrs::site(&context)
+    let locale = context
+        .site()
+        .ok()
         .map(|site| fields::locale(&site))
         .unwrap_or_default();
     Ok(Json(api::LoginSession {
@@ -47,7 +48,7 @@ pub async fn token(request: Request) -> Result<Json<api::SessionToken>, Refused>
 }
 
 pub async fn set_password(
-    State(context): Shared,
+    Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
     Body(request): Body<api::PasswordChange>,
 ) -> Result<Json<Value>, Refused> {
@@ -58,12 +59,12 @@ pub async fn set_password(
     Ok(Json(json!({})))
 }
 
-pub async fn new_totp_key(State(context): Shared) -> Result<Json<api::TotpKey>, Refused> {
+pub async fn new_totp_key(Bypass(context): Bypass) -> Result<Json<api::TotpKey>, Refused> {
     credentials::new_totp_key(login::current_user(&context)?.name()).map(Json)
 }
 
 pub async fn set_totp(
-    State(context): Shared,
+    Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
     Body(request): Body<api::TotpChange>,
 ) -> Result<Json<Value>, Refused> {
@@ -81,15 +82,15 @@ pub async fn set_totp(
 }
 
 pub async fn set_pin(
-    State(context): Shared,
+    Bypass(context): Bypass,
     Body(request): Body<api::AgentPin>,
 ) -> Result<Json<api::AgentPin>, Refused> {
     context.count_change(&Bearer::present()?)?;
     let user = login::current_user(&context)?;
-    users::store_pin(&context, &user, request).await
+    users::store_pin(&Reader::new(context)?, &user, request).await
 }
 
-pub async fn logout(State(context): Shared, headers: HeaderMap) -> Result<Response, Refused> {
+pub async fn logout(Bypass(context): Bypass, headers: HeaderMap) -> Result<Response, Refused> {
     let bearer = Bearer::present()?;
     context.count_change(&bearer)?;
     let tenant = tenant(&context.state.read());
@@ -100,18 +101,13 @@ pub async fn logout(State(context): Shared, headers: HeaderMap) -> Result<Respon
             tenant,
             action: Action::SignOut { agent },
         };
-        commit(&context, &command, limits::COMMIT_DEADLINE).await?;
+        context.commit(&command).await?;
     }
     if let Author::Token(token) = bearer.author
         && login::current_user(&context).is_ok()
     {
         about(&format!("session {token}"));
-        commit(
-            &context,
-            &Command::TokenRevoke { token },
-            limits::COMMIT_DEADLINE,
-        )
-        .await?;
+        context.commit(&Command::TokenRevoke { token }).await?;
         applied(&context, |state| !state.tokens.contains_key(&token)).await;
     }
     // A tab with its own token must not log out the browser's user.

@@ -5,9 +5,7 @@ pub mod cookie;
 mod sso;
 pub mod users;
 
-use std::sync::Arc;
-
-use axum::extract::{ConnectInfo, DefaultBodyLimit, Request, State};
+use axum::extract::{ConnectInfo, DefaultBodyLimit, Request};
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{MethodRouter, get, post};
@@ -18,15 +16,13 @@ use strowger_api as api;
 use strowger_core::security::access::Role;
 use strowger_core::security::user::{Credential, SESSION_MS};
 use strowger_platform::masking::Impersonal;
-use strowger_service::NodeContext;
 use strowger_service::error::{self, Body, Refused};
+use strowger_service::reader::{ApiState, Bypass};
 use strowger_service::security::login;
 use strowger_service::security::login::oidc::url_encode;
 use strowger_service::security::principal::unauthorized;
 
 use crate::api::listen::Peer;
-
-type Shared = State<Arc<NodeContext>>;
 
 /// Bytes of an unauthenticated request body: enough for the longest password in JSON escapes.
 const BODY_BYTES_MAX: usize = 8 << 10;
@@ -42,7 +38,7 @@ macro_rules! page_file {
 }
 
 /// Routes without authentication: `operations`, and the pages.
-pub fn public_routes(operations: Router<Arc<NodeContext>>) -> Router<Arc<NodeContext>> {
+pub fn public_routes(operations: Router<ApiState>) -> Router<ApiState> {
     let script = |text| asset("text/javascript; charset=utf-8", text);
     let page = |text| asset("text/html; charset=utf-8", text);
     operations
@@ -77,7 +73,7 @@ pub(crate) async fn private(mut response: Response) -> Response {
     response
 }
 
-fn asset(media_type: &'static str, text: &'static str) -> MethodRouter<Arc<NodeContext>> {
+fn asset(media_type: &'static str, text: &'static str) -> MethodRouter<ApiState> {
     let headers = [
         ("content-type", media_type),
         ("content-security-policy", POLICY),
@@ -89,7 +85,7 @@ fn asset(media_type: &'static str, text: &'static str) -> MethodRouter<Arc<NodeC
 }
 
 /// Redirects to the page for the user's role.
-async fn home(State(context): Shared, headers: HeaderMap) -> Redirect {
+async fn home(Bypass(context): Bypass, headers: HeaderMap) -> Redirect {
     let bearer = cookie::read(&headers, cookie::SESSION).and_then(|token| context.bearer(token));
     Redirect::to(match bearer.map(|bearer| bearer.role) {
         None => "/login",
@@ -120,7 +116,7 @@ struct OptionsRequest {
 
 /// Tells a page whether to offer single sign-on, and whose invitation it has.
 async fn options(
-    State(context): Shared,
+    Bypass(context): Bypass,
     Body(request): Body<OptionsRequest>,
 ) -> Result<Json<Value>, Refused> {
     let user = request
@@ -135,7 +131,7 @@ async fn options(
 }
 
 pub async fn with_password(
-    State(context): Shared,
+    Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
     headers: HeaderMap,
     Body(request): Body<api::LoginRequest>,
@@ -146,7 +142,7 @@ pub async fn with_password(
 }
 
 pub async fn accept_invitation(
-    State(context): Shared,
+    Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
     headers: HeaderMap,
     Body(request): Body<api::AcceptInvitation>,
@@ -167,7 +163,7 @@ pub async fn accept_invitation(
 
 /// Stores an access token in the cookie.
 async fn with_token(
-    State(context): Shared,
+    Bypass(context): Bypass,
     headers: HeaderMap,
     Body(request): Body<api::SessionToken>,
 ) -> Result<Response, Refused> {

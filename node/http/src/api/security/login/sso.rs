@@ -1,16 +1,17 @@
 //! The browser's side of single sign-on: the redirects to and from the identity provider.
 
 use axum::Json;
-use axum::extract::{ConnectInfo, Query, State};
+use axum::extract::{ConnectInfo, Query};
 use axum::http::HeaderMap;
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use serde::Deserialize;
 use serde_json::json;
 use strowger_platform::fault::code;
 use strowger_service::error::{Body, Refused};
+use strowger_service::reader::Bypass;
 use strowger_service::security::login::oidc::{self, PENDING_MS, Pending, url_encode};
 
-use super::{Peer, Shared, cookie};
+use super::{Peer, cookie};
 
 /// A longer path would overflow the cookie.
 const NEXT_BYTES_MAX: usize = 1_024;
@@ -22,7 +23,7 @@ pub(super) struct Begin {
 }
 
 pub(super) async fn begin(
-    State(context): Shared,
+    Bypass(context): Bypass,
     headers: HeaderMap,
     Body(request): Body<Begin>,
 ) -> Result<Response, Refused> {
@@ -56,7 +57,7 @@ pub(super) struct Callback {
 }
 
 pub(super) async fn callback(
-    State(context): Shared,
+    Bypass(context): Bypass,
     ConnectInfo(peer): ConnectInfo<Peer>,
     headers: HeaderMap,
     Query(query): Query<Callback>,

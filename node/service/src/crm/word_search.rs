@@ -6,8 +6,8 @@
 use strowger_core::crm::Customer;
 use strowger_core::ids::TenantId;
 use strowger_core::ports::RowsRead;
-use strowger_service::crm::name_search::{by_name, composed};
 
+use crate::crm::name_search::{by_name, composed};
 use crate::limits;
 
 /// Letters, and their spellings on keyboards that lack them.
@@ -21,12 +21,7 @@ const SPELLINGS: [(&str, &[&str]); 4] = [
 const SPELLINGS_MAX: usize = 16;
 
 /// Customers whose names fit a text, those first in which it stands as typed. Some may be there twice.
-pub(crate) fn by_words(
-    rows: &dyn RowsRead,
-    tenant: &TenantId,
-    text: &str,
-    limit: usize,
-) -> Vec<Customer> {
+pub fn by_words(rows: &dyn RowsRead, tenant: &TenantId, text: &str, limit: usize) -> Vec<Customer> {
     let text = &composed(text);
     let mut found = by_name(rows, tenant, text, None, limit);
     let typed: Vec<&str> = words(text).collect();

@@ -53,6 +53,14 @@ impl Backward {
     }
 }
 
+/// The rows of a table whose keys are ids, from just below `before` downwards.
+pub fn newest_first(rows: &dyn RowsRead, table: Table, before: u64) -> impl Iterator<Item = Row> {
+    let mut pages = Backward::new(table, before);
+    std::iter::repeat_with(move || pages.page(rows))
+        .take_while(|page| !page.is_empty())
+        .flatten()
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;

@@ -1,0 +1,264 @@
+//! Agents, queues, callbacks and the supervisors' board.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::body::Bytes;
+use strowger_api as api;
+use strowger_core::acd::agent::AgentRow;
+use strowger_core::ids::{BlobId, QueueName};
+use strowger_core::site::Site;
+use strowger_platform::fault::{Fault, code};
+use strowger_statistics::Of;
+use strowger_statistics::channels::board_sources;
+
+use super::Reader;
+use crate::acd::board_cache::Asked;
+use crate::acd::planning::{NextHour, Planner};
+use crate::commit::defect;
+use crate::crm::customer_names::{self, People, name_alarms};
+use crate::crm::customers::reading;
+use crate::error::Refused;
+use crate::named::{One, one};
+use crate::security::access_scope::{AccessScope, Thing};
+use crate::view::acd::board::{self, Watching};
+use crate::{NodeContext, view};
+
+impl Reader {
+    /// An agent's row.
+    pub fn agent_row(&self, id: &str) -> Option<AgentRow> {
+        self.get(&(self.tenant(), id.into()))
+    }
+
+    /// The row of the principal's own agent.
+    pub fn own_agent(&self) -> Option<AgentRow> {
+        self.agent_row(self.agent()?.as_str())
+    }
+
+    /// True for a queue that an agent serves, or that is in another principal's scope.
+    pub fn works_for(&self, site: &Site, queue: &QueueName) -> bool {
+        match self.own_agent() {
+            Some(agent) => agent
+                .queues(site.agents.get(&agent.id))
+                .any(|own| own == queue),
+            None => self.scope.has_queue(queue),
+        }
+    }
+
+    /// Workforce planning within the scope.
+    pub fn planner(&self) -> Result<Planner<'_>, Refused> {
+        Planner::new(&self.context, &self.scope)
+    }
+
+    /// The agents as JSON, cached for principals with equal rights.
+    pub async fn agent_list(&self, queue: Option<String>) -> Result<Bytes, Refused> {
+        let asked = Asked::by(self, queue.clone());
+        let index = || self.state().meta.index;
+        let making = async {
+            let mut list = self.agents();
+            list.retain(|agent| {
+                queue
+                    .as_ref()
+                    .is_none_or(|queue| agent.queues.contains(queue))
+            });
+            customer_names::name_agents(&self.context, &mut list).await?;
+            let list = serde_json::to_vec(&list).map_err(|error| defect(&error))?;
+            Ok::<Bytes, Refused>(list.into())
+        };
+        self.context.boards.agents.get(asked, index, making).await
+    }
+
+    /// One agent.
+    pub async fn agent_view(&self, id: &str) -> One<api::Agent> {
+        let Json(mut agent) = one(self.agents(), "agent", id, |agent| &agent.id)?;
+        customer_names::name_agents(&self.context, std::slice::from_mut(&mut agent)).await?;
+        Ok(Json(agent))
+    }
+
+    /// The agents that the bearer sees.
+    fn agents(&self) -> Vec<api::Agent> {
+        let state = self.state();
+        let mut list = view::acd::agents(&state);
+        list.retain(|agent| self.scope.sees(&state, Thing::Agent(&agent.id)));
+        for agent in &mut list {
+            let call = agent.call.as_deref();
+            if call.is_some_and(|call| !self.scope.sees(&state, Thing::Call(call))) {
+                (agent.call, agent.with) = (None, None);
+            }
+            if let Some(row) = agent
+                .call
+                .as_ref()
+                .and_then(|call| state.calls.get(&call.parse().ok()?))
+            {
+                agent.with = self.scope.withheld_in_call(row).redact(agent.with.take());
+            }
+        }
+        list
+    }
+
+    /// The queues that the bearer sees.
+    pub fn queues(&self) -> Vec<api::Queue> {
+        let now = self.now();
+        let state = self.state();
+        let mut list = view::acd::queues(&state, now);
+        list.retain(|queue| self.scope.sees(&state, Thing::Queue(&queue.name)));
+        list
+    }
+
+    /// The pending callbacks.
+    pub async fn callbacks(&self) -> One<Vec<api::Callback>> {
+        let mut list = {
+            let state = self.state();
+            let mut list = view::acd::callbacks(&state);
+            list.retain(|callback| self.scope.sees(&state, Thing::Callback(&callback.id)));
+            list
+        };
+        let ids = list.iter().filter_map(|callback| callback.customer.clone());
+        let people = customer_names::People::read(&self.context, ids.collect()).await?;
+        for callback in &mut list {
+            let told = (callback.number.as_str(), callback.name.take());
+            (callback.name, _) = people.named(callback.customer.as_ref(), told);
+        }
+        Ok(Json(list))
+    }
+
+    /// The board as JSON, cached for principals with equal rights.
+    pub async fn board(&self, queue: Option<String>) -> Result<Bytes, Refused> {
+        NextHour::refresh(&self.context);
+        let asked = Asked::by(self, queue.clone());
+        let index = || self.state().meta.index;
+        let making = self.make_board(queue.as_deref());
+        self.context.boards.answers.get(asked, index, making).await
+    }
+
+    async fn make_board(&self, queue: Option<&str>) -> Result<Bytes, Refused> {
+        let scope = &self.scope;
+        let index = || self.state().meta.index;
+        let looking = async {
+            self.context
+                .recent
+                .load_missing(&self.context.state, &self.context.cluster, self.now())
+                .await;
+            let channels = channels(&self.context, scope).await?;
+            Ok::<_, Refused>(Arc::new(api::Board {
+                channels,
+                ..look(&self.context, scope)
+            }))
+        };
+        let looked = self.context.boards.looks.get(scope.clone(), index, looking);
+        let mut board = (*looked.await?).clone();
+        self.context
+            .boards
+            .next_hour
+            .fill(&mut board.queues, self.now());
+        {
+            let by = Watching {
+                scope,
+                recent: &self.context.recent,
+                sounds: &Default::default(),
+                now: self.now(),
+            };
+            board::show_queue(&self.state(), &by, &mut board, queue);
+        }
+        let callers = board.callers.iter().map(|one| &one.customer);
+        let stuck = board.stuck.iter().map(|one| &one.customer);
+        let ids = callers.chain(stuck).flatten().cloned().collect();
+        let people = People::read(&self.context, ids).await?;
+        for caller in &mut board.callers {
+            let told = (caller.from.as_str(), caller.name.take());
+            (caller.name, caller.tier) = people.named(caller.customer.as_ref(), told);
+        }
+        for call in &mut board.stuck {
+            let told = (call.from.as_str(), call.name.take());
+            (call.name, _) = people.named(call.customer.as_ref(), told);
+        }
+        name_alarms(&self.context, &mut board.alarms).await?;
+        let board = serde_json::to_vec(&board).map_err(|error| defect(&error))?;
+        Ok(board.into())
+    }
+
+    /// The abandoned callers who have not been reached.
+    pub async fn unreached(&self) -> One<Vec<api::Unreached>> {
+        let mut list = {
+            let by = Watching {
+                scope: &self.scope,
+                recent: &self.context.recent,
+                sounds: &Default::default(),
+                now: self.now(),
+            };
+            board::unreached(&self.state(), &by)
+        };
+        let ids = list.iter().filter_map(|one| one.customer.clone());
+        let people = People::read(&self.context, ids.collect()).await?;
+        for row in &mut list {
+            let told = (row.from.as_str(), row.name.take());
+            (row.name, _) = people.named(row.customer.as_ref(), told);
+        }
+        Ok(Json(list))
+    }
+
+    /// The totals and alarms.
+    pub async fn overview(&self) -> One<api::Overview> {
+        let (now, mut alarms) = (self.now(), self.context.alarms(&self.scope));
+        customer_names::name_alarms(&self.context, &mut alarms).await?;
+        let overview = view::acd::overview(&self.state(), now, alarms, &self.scope);
+        Ok(Json(overview))
+    }
+
+    /// Stores the audio of an outage notice on a quorum of nodes.
+    pub async fn store_notice(&self, wav: &[u8]) -> Result<BlobId, Fault> {
+        let stored = self.context.blobs.store().put(wav).await;
+        let id = stored
+            .map_err(|error| Fault::new(code::DATA_FOLDER, error.to_string(), "free disk space"))?;
+        if !self
+            .context
+            .blobs
+            .spread(&self.context.cluster, &BTreeSet::from([id]))
+            .await
+        {
+            return Err(Fault::new(
+                code::BLOB_MAJORITY,
+                "cannot replicate the notice to a quorum of nodes",
+                "start the nodes that are down",
+            ));
+        }
+        Ok(id)
+    }
+}
+
+/// The part that the boards of all who see the same have in common.
+fn look(context: &NodeContext, scope: &AccessScope) -> api::Board {
+    let (now, alarms) = (context.now(), context.alarms(scope));
+    let sounds = context.gauges.sounds();
+    let by = Watching {
+        scope,
+        recent: &context.recent,
+        sounds: &sounds,
+        now,
+    };
+    board::board(&context.state.read(), &by, alarms)
+}
+
+async fn channels(
+    context: &NodeContext,
+    scope: &AccessScope,
+) -> Result<Vec<api::BoardChannel>, Refused> {
+    let now = context.now();
+    let sources = {
+        let state = context.state.read();
+        board_sources(&state, now, scope, |name| {
+            scope.sees_figures(&state, Of::Channel, name)
+        })
+    };
+    if sources.is_empty() {
+        return Ok(Vec::new());
+    }
+    reading(context, move |rows| {
+        sources
+            .iter()
+            .map(|source| source.read(rows, now))
+            .collect()
+    })
+    .await
+}

@@ -1,0 +1,314 @@
+//! Live calls, CDRs and routing explanations.
+
+use strowger_api as api;
+use strowger_api::Action;
+use strowger_core::acd::monitoring::Listens;
+use strowger_core::call::cdr::{CdrRow, record_of};
+use strowger_core::conversation::ConversationRow;
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::ids::{AgentId, CallId, CustomerId, Extension, TenantId};
+use strowger_core::pbx::dial_plan::FeatureCode;
+use strowger_core::ports::Table;
+use strowger_core::scan::scan_all;
+use strowger_core::security::access::Role;
+use strowger_core::security::extension_route::{ExtensionRoute, RouteSource};
+use strowger_core::state::{State, decode_row};
+use strowger_platform::masking::HIDDEN;
+
+use super::Reader;
+use super::rules::Resident;
+use crate::call::cdr_search::{Filter, Order, Search};
+use crate::crm::customer_names;
+use crate::error::Refused;
+use crate::security::access_scope::{AccessScope, Thing};
+use crate::security::principal::about;
+use crate::view::acd::{agent_name, calls_outside};
+use crate::view::call::summary::Names;
+use crate::view::desktop::party;
+use crate::{limits, view};
+
+impl Reader {
+    /// Notes for the audit trail whose talk it is, where the supervisor listens, and how.
+    pub fn describe_monitoring(&self, action: &Action) {
+        let Action::CallListen { call, at, mode } = action else {
+            return;
+        };
+        let heard = {
+            let state = self.state();
+            let row = call.parse().ok();
+            let row = row.and_then(|id: CallId| state.calls.get(&id));
+            row.map_or_else(Vec::new, |row| match &row.agent {
+                Some(agent) => vec![agent.to_string()],
+                // A talk without an agent is that of colleagues.
+                None => {
+                    let heard = state.heard_in(row, &Extension::from(at.as_str()));
+                    heard.into_iter().collect()
+                }
+            })
+        };
+        let heard = if heard.is_empty() {
+            String::new()
+        } else {
+            format!(" with {}", heard.join(" and "))
+        };
+        let mode = mode.as_deref().unwrap_or(Listens::Hears.as_str());
+        about(&format!("{call}{heard}, {mode} at {at}"));
+    }
+
+    /// The selected live calls.
+    pub async fn calls(
+        &self,
+        is_selected: impl Fn(&api::Call) -> bool,
+    ) -> Result<Vec<api::Call>, Refused> {
+        let (now, sounds) = (self.now(), self.context.gauges.sounds());
+        let mut list = {
+            let state = self.state();
+            let mut list = view::call::calls(&state, now, &sounds);
+            list.retain(|call| self.scope.sees(&state, Thing::Call(&call.id)) && is_selected(call));
+            for call in &mut list {
+                hide(&state, &self.scope, call);
+            }
+            list
+        };
+        customer_names::name_calls(&self.context, &mut list).await?;
+        Ok(list)
+    }
+
+    /// One live call.
+    pub async fn call(&self, id: CallId) -> Result<Option<api::Call>, Refused> {
+        let (now, sounds) = (self.now(), self.context.gauges.sounds());
+        let mut call = {
+            let state = self.state();
+            let row = state.calls.get(&id);
+            row.filter(|row| row.is_visible(self, &state)).map(|row| {
+                let mut call = view::call::call(&state, row, now, &sounds);
+                hide(&state, &self.scope, &mut call);
+                call
+            })
+        };
+        customer_names::name_calls(&self.context, call.as_mut_slice()).await?;
+        Ok(call)
+    }
+
+    /// False for an agent if another party started the consult in this call.
+    pub fn controls_consult(&self, call: CallId) -> bool {
+        let state = self.state();
+        let row = state.calls.get(&call);
+        row.is_none_or(|row| self.scope.asks_in(&state, row))
+    }
+
+    /// Renders a CDR. Exports leave out the customer's name.
+    pub fn cdr(&self, row: &CdrRow, with_name: bool) -> api::Cdr {
+        let cdr = view::call::cdr(&row.id.0.to_be_bytes(), row);
+        let customer = row.customer.as_ref().filter(|_| with_name);
+        api::Cdr {
+            name: self.customer_name(&row.tenant, customer),
+            ..self.scope.withheld_in_record(row).redact(cdr)
+        }
+    }
+
+    fn customer_name(&self, tenant: &TenantId, id: Option<&CustomerId>) -> Option<String> {
+        let customer = read_customer(self.rows(), tenant, id.filter(|_| self.sees_names())?)?;
+        Some(customer.profile.name).filter(|name| !name.is_empty())
+    }
+
+    /// Starts a CDR search, within the scope whatever the filter says. Blocks.
+    pub fn search_cdrs(&self, mut filter: Filter, order: Order) -> Search {
+        filter.scope = self.scope.clone();
+        Search::begin(filter, order, self.rows())
+    }
+
+    /// The next results of a search. Blocks.
+    pub fn next_cdrs(&self, search: &mut Search, limit: usize, with_names: bool) -> Vec<api::Cdr> {
+        let found = search.portion(self.rows(), limit).into_iter();
+        found.map(|(_, row)| self.cdr(&row, with_names)).collect()
+    }
+
+    /// The number that is meant. The last caller of an agent can be called again by the code for that, and also
+    /// by somebody who is shown only the end of the number.
+    pub fn resolve_redial(
+        &self,
+        tenant: &TenantId,
+        extension: &str,
+        to: String,
+    ) -> Result<String, Refused> {
+        let is_hidden = to.contains(HIDDEN) && !self.mask.is_open();
+        let state = self.state();
+        let code = state
+            .site(tenant)
+            .and_then(|site| FeatureCode::of(site, &to));
+        if code != Some(FeatureCode::CallAgain) && !is_hidden {
+            return Ok(to);
+        }
+        let station = (tenant.clone(), Extension::from(extension));
+        let last = state.last_caller(&station);
+        // Agents see no other numbers that end like this one. Supervisors may mean somebody else.
+        let is_agent = matches!(self.scope, AccessScope::Agent(..));
+        let last =
+            last.filter(|last| !is_hidden || is_agent && self.mask.text(last) == to.as_str());
+        last.map(str::to_owned).ok_or_else(|| {
+            let next = match is_hidden {
+                true => "the number is masked: schedule a callback instead",
+                false => "dial the full number",
+            };
+            Refused::bad_request(format!("cannot resolve {to} to a number"), next)
+        })
+    }
+
+    /// Refuses a forward that would make a route end at an external number, which only administrators may configure.
+    pub fn permit_forward(&self, action: &Action) -> Result<(), Refused> {
+        let Action::ExtensionForward {
+            extension,
+            always,
+            busy,
+            no_answer,
+            unreachable,
+            ..
+        } = action
+        else {
+            return Ok(());
+        };
+        let extension = Extension::from(extension.as_str());
+        let state = self.state();
+        let Some(active) = state
+            .sites
+            .values()
+            .next()
+            .filter(|_| self.role != Role::Admin)
+        else {
+            return Ok(());
+        };
+        let chain = |by: &Extension, to: &str| state.forwarding_chain(&active.site, by, to);
+        let is_diverted = |route: &ExtensionRoute| {
+            let is_overflow =
+                self.role == Role::Supervisor && matches!(route.source, RouteSource::Queue(_));
+            (is_overflow || active.delegated_routes.contains(route))
+                && chain(&route.extension, route.extension.as_str())
+                    .extensions
+                    .contains(&extension)
+        };
+        let mut numbers = [always, busy, no_answer, unreachable].into_iter().flatten();
+        if numbers.any(|to| !to.is_empty() && chain(&extension, to).is_external)
+            && active.site.extension_routes().iter().any(is_diverted)
+        {
+            let why = format!(
+                "may not forward {extension} to an external number while a queue, number or IVR menu routes calls to it"
+            );
+            let mut refused = self.forbid(&why);
+            "remove that destination, or ask an administrator for an `outside:` destination"
+                .clone_into(&mut refused.0.next);
+            return Err(refused);
+        }
+        Ok(())
+    }
+
+    /// The outcome of a call in one sentence.
+    pub fn call_summary(&self, id: &str) -> Result<String, Refused> {
+        let missing = || Refused::not_found(format!("call {id}"));
+        let call: CallId = id.parse().map_err(|_| missing())?;
+        let now = self.now();
+        let record = self.row::<CdrRow>(call);
+        let person = |tenant: &TenantId, customer: Option<&CustomerId>, number: &str| {
+            let number = Some(number).filter(|number| !number.is_empty());
+            self.customer_name(tenant, customer)
+                .unwrap_or_else(|| number.unwrap_or("An anonymous caller").to_owned())
+        };
+        let state = self.state();
+        // The site gives names to extensions, and agents have them there.
+        let agent = |agent: &AgentId| {
+            let mut sites = state.sites.values().map(|row| &row.site);
+            let name = sites.find_map(|site| agent_name(site, agent));
+            name.unwrap_or_else(|| agent.to_string())
+        };
+        // The customer of a call to the outside is the one who was called.
+        let names = |tenant: &TenantId,
+                     customer: Option<&CustomerId>,
+                     (from, to): (&str, Option<&str>)| Names {
+            caller: match to {
+                Some(_) => state
+                    .site(tenant)
+                    .map_or_else(|| from.to_owned(), |site| party(site, from)),
+                None => person(tenant, customer, from),
+            },
+            called: to.map(|to| person(tenant, customer, to)),
+            agent: &agent,
+        };
+        let words = if let Some(row) = record {
+            let to = Some(row.outside()).filter(|to| !to.is_empty() && row.calls_outside());
+            names(&row.tenant, row.customer.as_ref(), (&row.from, to)).of_record(&row)
+        } else {
+            let live = state.calls.get(&call);
+            let live = live.filter(|row| row.is_visible(self, &state));
+            let row = live.ok_or_else(missing)?;
+            let to = Some(row.to.as_str()).filter(|to| !to.is_empty() && calls_outside(row));
+            let ends = (row.from.number.as_str(), to);
+            names(&row.tenant, row.customer.as_ref(), ends).of_live(row, now)
+        };
+        Ok(words)
+    }
+
+    /// The ACD's explanations of the offers of a call or conversation. Blocks.
+    pub fn explanations(&self, id: &str) -> Result<Vec<api::Explanation>, Refused> {
+        let mut found;
+        if id.starts_with("int_") {
+            let id = self.find::<ConversationRow>(id)?.id;
+            found = self.all_explanations(id.0);
+            found.retain(|one| self.scope.has_queue(&one.queue.as_str().into()));
+            found.iter_mut().for_each(|one| one.call = id.to_string());
+        } else {
+            let call = id.parse().ok().and_then(|id| self.call_explanations(id));
+            found = call.ok_or_else(|| Refused::not_found(format!("call {id}")))?;
+        }
+        // Shared agents may have been busy with another client's callers.
+        let is_visible = |agent: &str| !self.scope.is_clients() || self.sees(Thing::Agent(agent));
+        for one in &mut found {
+            one.candidates.retain(|one| is_visible(&one.agent));
+            one.excluded.retain(|one| is_visible(&one.agent));
+        }
+        Ok(found)
+    }
+
+    fn call_explanations(&self, call: CallId) -> Option<Vec<api::Explanation>> {
+        // A copy, since the call may end while the store is read.
+        let live = self.state().calls.get(&call).cloned();
+        let mut found = self.all_explanations(call.0);
+        let is_visible = match (record_of(self.rows(), call), live) {
+            (Some(row), _) => {
+                view::call::summary::note_misses(&mut found, &row.counted, &row.legs);
+                self.scope.sees_record(&row)
+            }
+            (None, Some(row)) => {
+                view::call::summary::note_misses(&mut found, &row.counted, &row.legs);
+                row.is_visible(self, &self.state())
+            }
+            (None, None) if found.is_empty() => return None,
+            (None, None) => false,
+        };
+        found.retain(|one| self.scope.had_queue(&one.queue.as_str().into(), call.0));
+        (is_visible || !self.scope.is_clients()).then_some(found)
+    }
+
+    fn all_explanations(&self, id: u64) -> Vec<api::Explanation> {
+        let rows = scan_all(
+            self.rows(),
+            Table::Explanation,
+            id.to_be_bytes().into(),
+            None,
+        );
+        rows.take(limits::PAGE_MAX)
+            .filter_map(|(_, value)| Some(view::acd::explanation(&decode_row(&value)?)))
+            .collect()
+    }
+}
+
+/// Leaves out of a call what an agent is not to see: supervisors and withheld numbers.
+fn hide(state: &State, scope: &AccessScope, call: &mut api::Call) {
+    if !matches!(scope, AccessScope::Agent(..)) {
+        return;
+    }
+    let row = call.id.parse().ok();
+    if let Some(row) = row.and_then(|id: CallId| state.calls.get(&id)) {
+        view::call::hide_listeners(call, row);
+        *call = scope.withheld_in_call(row).redact(call.clone());
+    }
+}

@@ -1,0 +1,245 @@
+//! Conversations and their messages.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use strowger_api as api;
+use strowger_core::conversation::{
+    Attachment, AttachmentRow, ConversationAction, ConversationRow, Medium, Message, MessageId,
+    Outbound, Topic, read,
+};
+use strowger_core::ids::{AgentId, InteractionId};
+use strowger_platform::fault::{Fault, code};
+use strowger_platform::masking::HIDDEN;
+use tokio::time::{Instant, timeout_at};
+
+use super::Reader;
+use super::rules::{Resident, Stored};
+use crate::commit::stored;
+use crate::crm::customers::reading;
+use crate::error::Refused;
+use crate::{conversation, view};
+
+/// The longest long poll or search, below the request timeout.
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Rows read at once.
+const PAGE: usize = 256;
+
+impl Reader {
+    /// Renders a conversation, with names, subject and e-mail addresses masked.
+    pub fn conversation(&self, row: &ConversationRow) -> api::Conversation {
+        let now = self.now();
+        let mut one = view::conversation::conversation(&self.state(), row, now);
+        for (text, is_hidden) in [
+            (&mut one.name, !self.sees_names()),
+            (&mut one.subject, self.mask.hides_content()),
+        ] {
+            if is_hidden && !text.is_empty() {
+                HIDDEN.clone_into(text);
+            }
+        }
+        for address in one.claimed.iter_mut().chain([&mut one.address]) {
+            if let Some(at) = address.rfind('@').filter(|_| !self.mask.is_open()) {
+                address.replace_range(..at, HIDDEN);
+            }
+        }
+        one
+    }
+
+    /// Operates on a conversation. An agent must hold it.
+    pub async fn act(
+        &self,
+        row: &ConversationRow,
+        action: ConversationAction,
+    ) -> Result<(), Refused> {
+        conversation::act(&self.context, row.id, self.agent(), action)
+            .await
+            .map(drop)
+    }
+
+    /// Renders a conversation after a change, which may have moved it out of scope.
+    pub async fn reload(&self, row: &ConversationRow) -> Result<api::Conversation, Refused> {
+        Ok(self.conversation(&conversation::conversation(&self.context, row.id).await?))
+    }
+
+    /// Commits a `Send` action, and returns its message.
+    pub async fn reply(
+        &self,
+        row: &ConversationRow,
+        action: ConversationAction,
+    ) -> Result<Message, Refused> {
+        let reply = conversation::act(&self.context, row.id, self.agent(), action).await?;
+        self.sent_message(reply.message).await
+    }
+
+    /// Queues an outbound message, and returns it.
+    pub async fn send(&self, message: Outbound) -> Result<Message, Refused> {
+        let reply = conversation::start(&self.context, message).await?;
+        self.sent_message(reply.message).await
+    }
+
+    async fn sent_message(&self, id: MessageId) -> Result<Message, Refused> {
+        let found = stored(&self.context, move |rows| read::message(rows, id)).await?;
+        found.ok_or_else(|| Refused::not_found(format!("message {id}")))
+    }
+
+    /// Renders a page of a conversation's messages.
+    pub async fn messages(
+        &self,
+        row: &ConversationRow,
+        after: u32,
+        limit: usize,
+    ) -> Result<Vec<api::ConversationMessage>, Refused> {
+        let mut page = conversation::messages(&self.context, row.id, after, limit).await?;
+        for message in page.iter_mut().filter(|_| !self.mask.is_open()) {
+            message.content.headers.clear();
+            Stored::mask(message, &self.mask);
+        }
+        Ok(page.iter().map(view::conversation::message).collect())
+    }
+
+    /// The messages whose delivery failed or is unknown. Blocks.
+    pub fn undelivered_messages(&self) -> impl Iterator<Item = Message> {
+        let page = |after| read::problems(self.rows(), after, PAGE);
+        let pages =
+            std::iter::successors(Some(page(None)), move |ids| Some(page(Some(*ids.last()?))));
+        pages.flatten().filter_map(|id| self.row(id))
+    }
+
+    /// Stores an attachment.
+    pub async fn upload(
+        &self,
+        id: Option<InteractionId>,
+        name: &str,
+        media_type: &str,
+        bytes: &[u8],
+    ) -> Result<Attachment, Refused> {
+        conversation::upload(&self.context, id, name, media_type, bytes).await
+    }
+
+    /// An attachment's content.
+    pub async fn download(&self, row: &AttachmentRow) -> Result<Vec<u8>, Refused> {
+        conversation::download(&self.context, row.file.id).await
+    }
+
+    /// The newest selected conversations below an id. `is_selected` runs under the state lock.
+    pub async fn conversations(
+        &self,
+        mut before: InteractionId,
+        limit: usize,
+        with_closed: bool,
+        is_selected: impl Fn(&ConversationRow) -> bool,
+    ) -> Result<Vec<api::Conversation>, Refused> {
+        let is_wanted =
+            |row: &ConversationRow| self.scope.sees_conversation(row) && is_selected(row);
+        let mut found: Vec<ConversationRow> = {
+            let state = self.state();
+            state
+                .conversations
+                .range(..before)
+                .rev()
+                .map(|(_, row)| row)
+                .filter(|row| is_wanted(row))
+                .take(limit)
+                .cloned()
+                .collect()
+        };
+        let (enough, deadline) = (found.len() + limit, Instant::now() + TIMEOUT);
+        while with_closed && found.len() < enough {
+            if Instant::now() > deadline {
+                let next =
+                    format!("lower `limit`, or search older conversations with before={before}");
+                return Err(Refused(Fault::new(
+                    code::BUSY,
+                    "the search timed out",
+                    next,
+                )));
+            }
+            let mut page = reading(&self.context, move |rows| {
+                read::closed_before(rows, before, PAGE)
+            })
+            .await?;
+            let Some(last) = page.last() else { break };
+            before = last.id;
+            page.retain(is_wanted);
+            found.append(&mut page);
+        }
+        found.sort_by_key(|row| Reverse((row.id, row.revision)));
+        found.dedup_by_key(|row| row.id);
+        Ok(found
+            .iter()
+            .take(limit)
+            .map(|row| self.conversation(row))
+            .collect())
+    }
+
+    /// An agent's inbox. Long-polls while its version is `after`.
+    pub async fn inbox(
+        &self,
+        id: AgentId,
+        after: Option<String>,
+    ) -> Result<api::AgentInbox, Refused> {
+        let deadline = Instant::now() + TIMEOUT;
+        let mut changes = self
+            .context
+            .conversations
+            .subscribe(Topic::Inbox(id.clone()));
+        loop {
+            let inbox = self.read_inbox(&id).await?;
+            if after.as_ref() != Some(&inbox.version) {
+                return Ok(inbox);
+            }
+            let changed = self
+                .context
+                .stop
+                .run_until_cancelled(timeout_at(deadline, changes.changed()))
+                .await;
+            if !matches!(changed, Some(Ok(()))) || self.context.valid_for(self.author).is_none() {
+                return Ok(inbox);
+            }
+        }
+    }
+
+    async fn read_inbox(&self, id: &AgentId) -> Result<api::AgentInbox, Refused> {
+        let (tenant, site) = (self.tenant(), self.site()?);
+        let (agent, mut rows, index) = {
+            let state = self.state();
+            let agent = state.agents.get(&(tenant, id.clone()));
+            let agent = agent
+                .filter(|row| Resident::is_visible(*row, self, &state))
+                .cloned();
+            let ids = agent.iter().flat_map(|agent| agent.inbox.slots.keys());
+            let rows: Vec<ConversationRow> = ids
+                .filter_map(|id| state.conversations.get(id))
+                .cloned()
+                .collect();
+            (agent, rows, state.meta.index)
+        };
+        let (agent, spec) = agent
+            .zip(site.agents.get(id))
+            .ok_or_else(|| Refused::not_found(format!("agent {id}")))?;
+        // The state in memory is ahead of the stored messages, which the desktop fetches next.
+        conversation::readable(&self.context, index).await;
+        rows.retain(|row| self.scope.sees_conversation(row));
+        let accounts = site.accounts.iter().filter(|(_, account)| {
+            agent
+                .queues(Some(spec))
+                .any(|queue| *queue == account.queue)
+        });
+        let revisions: Vec<(u64, u64)> = rows.iter().map(|row| (row.id.0, row.revision)).collect();
+        let version = blake3::hash(&strowger_core::encoding::encode(&(
+            revisions,
+            agent.inbox.away,
+        )));
+        Ok(api::AgentInbox {
+            version: format!("v_{:.16}", version.to_hex().as_str()),
+            away: agent.inbox.away,
+            capacity: Medium::ALL
+                .map(|medium| (medium.as_str().to_owned(), spec.capacity_for(medium) as u64))
+                .into(),
+            accounts: accounts.map(|(id, _)| id.to_string()).collect(),
+            interactions: rows.iter().map(|row| self.conversation(row)).collect(),
+        })
+    }
+}

@@ -1,0 +1,254 @@
+//! Customers, records and cases.
+
+use strowger_api as api;
+use strowger_core::crm::case::{CaseChange, CountBy, Search, count_cases, find_cases, read_case};
+use strowger_core::crm::merge::{former_of, present_id};
+use strowger_core::crm::record::{read_record, records_of, records_of_kind};
+use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::crm::{Case, Customer, Interaction, keys};
+use strowger_core::ids::{ClientName, CustomerId, KindName, RecordId};
+use strowger_core::ports::Table;
+use strowger_core::site::Site;
+use strowger_core::state::command::{CrmChange, Reply};
+use strowger_core::state::decode_row;
+use strowger_core::time::TimeMs;
+
+use super::Reader;
+use crate::commit::{stored, unexpected};
+use crate::crm::customers::resolve_customer;
+use crate::error::Refused;
+use crate::security::access_scope::{CaseSight, Thing, customer_at_hand, customers_in_inbox};
+use crate::security::principal::Bearer;
+use crate::{filters, limits, view};
+
+impl Reader {
+    /// The current id of a customer who may have been merged.
+    pub fn follow_merges(&self, id: &str) -> CustomerId {
+        present_id(self.rows(), &self.tenant(), id.into())
+    }
+
+    /// The id of the customer whom a filter names.
+    pub async fn named_customer(&self, word: Option<&str>) -> Result<Option<CustomerId>, Refused> {
+        filters::customer(&self.context, word).await
+    }
+
+    /// The id of the customer with this id or number.
+    pub fn resolve_customer(&self, site: &Site, text: &str) -> Result<CustomerId, String> {
+        resolve_customer(self.rows(), site, text)
+    }
+
+    /// A customer, by the current or a former id.
+    pub fn customer(&self, id: &str) -> Option<Customer> {
+        self.sees(Thing::Customer(id))
+            .then(|| self.any_customer(id))?
+    }
+
+    /// The customer of a visible case.
+    pub fn customer_of_case(&self, case: &Case) -> Option<Customer> {
+        self.any_customer(case.content.customer.as_ref()?.as_str())
+    }
+
+    pub(super) fn any_customer(&self, id: &str) -> Option<Customer> {
+        read_customer(self.rows(), &self.tenant(), &self.follow_merges(id))
+    }
+
+    /// True for a customer in scope, or of the call that an agent is wrapping up.
+    pub fn may_refer_to(&self, customer: &str) -> bool {
+        let current = self
+            .agent()
+            .and_then(|agent| customer_at_hand(&self.state(), &agent));
+        current.is_some_and(|(id, _)| id.as_str() == customer)
+            || self.sees(Thing::Customer(customer))
+    }
+
+    /// The customers of an agent's active conversations, each with its client.
+    pub fn inbox_customers(&self) -> Vec<(CustomerId, Option<ClientName>)> {
+        self.agent()
+            .map_or_else(Vec::new, |agent| customers_in_inbox(&self.state(), &agent))
+    }
+
+    /// Renders a record, or refuses one that is out of scope.
+    pub fn record(&self, kind: &KindName, id: &str) -> Result<api::Record, Refused> {
+        let row = read_record(self.rows(), &self.tenant(), kind, &id.into());
+        let row = self.admit(row.ok_or_else(|| Refused::not_found(format!("{kind} {id}")))?);
+        let row = row.ok_or_else(|| self.forbid(&format!("has no access to {kind} {id}")))?;
+        Ok(self.mask.record(view::crm::record(&row)))
+    }
+
+    /// Renders a page of records. Blocks.
+    pub fn records(
+        &self,
+        kind: &KindName,
+        customer: Option<&str>,
+        after: Option<RecordId>,
+        limit: usize,
+    ) -> Vec<api::Record> {
+        let (rows, tenant) = (self.rows(), self.tenant());
+        let found = match customer.map(|id| self.follow_merges(id)) {
+            Some(customer) => {
+                let last = after.and_then(|id| read_record(rows, &tenant, kind, &id));
+                records_of(rows, &tenant, &customer, kind, last.as_ref(), limit)
+            }
+            None => records_of_kind(rows, &tenant, kind, after.as_ref(), limit),
+        };
+        let visible = found.into_iter().filter_map(|row| self.admit(row));
+        visible
+            .map(|row| self.mask.record(view::crm::record(&row)))
+            .collect()
+    }
+
+    /// The cases in scope.
+    pub fn case_scope(&self) -> &CaseSight {
+        self.cases
+            .get_or_init(|| self.scope.of_cases(&self.state()))
+    }
+
+    /// Renders a page of the selected cases. Blocks.
+    pub fn cases(
+        &self,
+        site: &Site,
+        search: &Search,
+        is_selected: impl Fn(&Case) -> bool,
+    ) -> api::CasePage {
+        let is_listed = |case: &Case| self.case_scope().sees(case) && is_selected(case);
+        let found = find_cases(self.rows(), &site.tenant, search, is_listed);
+        let render = |case| told(self, view::crm::listed_case(self.rows(), site, case));
+        api::CasePage {
+            cases: found.cases.iter().map(render).collect(),
+            next: found.next.map(hex::encode),
+        }
+    }
+
+    /// Counts the cases of a period. Blocks.
+    pub fn case_counts(
+        &self,
+        by: CountBy,
+        period: (TimeMs, TimeMs),
+    ) -> Result<Vec<api::CaseCount>, Refused> {
+        let (site, most) = (self.site()?, limits::CASES_COUNTED);
+        let is_visible = |case: &Case| self.case_scope().sees(case);
+        let counts =
+            count_cases(self.rows(), &site, by, period, most, is_visible).ok_or_else(|| {
+                let what = format!("more than {most} cases in this period");
+                Refused::bad_request(what, "choose a shorter period")
+            })?;
+        Ok(view::crm::case_counts(self.rows(), &site, by, counts))
+    }
+
+    /// Renders a case.
+    pub async fn case(&self, case: Case) -> Result<api::Case, Refused> {
+        let site = self.site()?;
+        let possible = view::crm::call_possible(&self.state(), &site, &case);
+        let render = move |reader: &Self| view::crm::case(reader.rows(), &site, &case);
+        let mut case = self.blocking(render).await?;
+        case.call_possible_at = possible.map(TimeMs::rfc3339);
+        Ok(told(self, case))
+    }
+
+    /// Renders a customer's card, with a page of the timeline. Blocks.
+    pub fn customer_card(
+        &self,
+        id: &str,
+        after: Option<Vec<u8>>,
+        limit: usize,
+    ) -> Option<api::CustomerCard> {
+        let (customer, site) = (self.customer(id)?, self.site().ok()?);
+        let (rows, tenant, mask) = (self.rows(), self.tenant(), &self.mask);
+        let own = &customer.profile.id;
+        let timeline = keys::timeline(&tenant, own);
+        let mut records = match after {
+            None => view::desktop::records_of_customer(rows, &site, own, None),
+            Some(_) => Vec::new(),
+        };
+        if mask.hides_names() {
+            view::desktop::hide_records(&mut records);
+        }
+        let merged = former_of(rows, &tenant, own).into_iter();
+        let after = after.map(|place| [timeline.as_slice(), &place].concat());
+        let contacts = rows.scan(Table::Interaction, &timeline, after.as_deref(), limit);
+        let interactions = contacts.iter().filter_map(|(key, row)| {
+            let place = key.get(timeline.len()..).unwrap_or_default();
+            let contact: Interaction = decode_row(row)?;
+            Some(view::crm::interaction(place, &contact))
+        });
+        let mut standing = view::crm::standing(&site, &customer);
+        mask.standing(&mut standing);
+        Some(api::CustomerCard {
+            standing,
+            interactions: interactions.collect(),
+            records,
+            merged: merged.map(|one| one.from.to_string()).collect(),
+            customer: mask.customer(view::crm::customer(&customer)),
+        })
+    }
+
+    /// Commits a change and renders the case, which may have left the scope, once it has this many notes.
+    pub async fn write_case(
+        &self,
+        command: Option<String>,
+        change: CaseChange,
+        notes: usize,
+    ) -> Result<api::Case, Refused> {
+        let tenant = self.tenant();
+        let reply = self
+            .propose(command, CrmChange::Case(Box::new(change)))
+            .await?;
+        let Reply::Case { id, version } = reply else {
+            return Err(unexpected(&reply));
+        };
+        let found = stored(&self.context, move |rows| {
+            let found = read_case(rows, &tenant, id);
+            found.filter(|one| one.version >= version && one.notes.len() >= notes)
+        });
+        let found = found
+            .await?
+            .ok_or_else(|| Refused::not_found(format!("case {id}")))?;
+        self.case(found).await
+    }
+}
+
+/// A case as its reader may see it. Name and main number come from the card of the customer, which a client company
+/// does not see: the customer may call others too.
+fn told(reader: &Bearer, mut case: api::Case) -> api::Case {
+    if reader.scope.is_clients() {
+        case.name = None;
+        case.call_back_to.clone_from(&case.number);
+    }
+    reader.mask.case(case)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::sync::Arc;
+
+    use strowger_core::security::access::{Author, Role};
+    use strowger_platform::masking::Mask;
+
+    use super::*;
+    use crate::security::access_scope::{AccessScope, ClientPart};
+
+    #[test]
+    fn client_company_learns_no_names_of_customers() {
+        let acme = AccessScope::Client(ClientPart {
+            is_admin: false,
+            history: Arc::default(),
+            name: "acme".into(),
+            queues: BTreeSet::new(),
+        });
+        for (scope, wanted) in [(AccessScope::Everything, Some("Ann")), (acme, None)] {
+            let reader = Bearer {
+                author: Author::Admin { renewals: 0 },
+                name: String::new(),
+                role: Role::Reader,
+                scope,
+                mask: Mask::default(),
+            };
+            let case = api::Case {
+                name: Some("Ann".to_owned()),
+                ..api::Case::default()
+            };
+            assert_eq!(told(&reader, case).name.as_deref(), wanted);
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! The customers that an agent may find, and attach to a call.
+
+use std::collections::BTreeSet;
+
+use strowger_core::crm::Customer;
+use strowger_core::crm::merge::present_id;
+use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::ids::{CallId, ClientName, CustomerId};
+
+use super::Reader;
+use crate::crm::customers::{number_of, reading};
+use crate::crm::word_search::by_words;
+use crate::error::Refused;
+use crate::security::access_scope::AccessScope;
+use crate::{limits, view};
+
+impl Reader {
+    /// Limits the customers that an agent may attach to a call, because attaching reveals the screen pop.
+    pub async fn permit_customer(
+        &self,
+        call: CallId,
+        customer: Option<&CustomerId>,
+    ) -> Result<(), Refused> {
+        let AccessScope::Agent(..) = &self.scope else {
+            return Ok(());
+        };
+        let number = {
+            let state = self.state();
+            // Nobody judges again at the commit, so a call that is not known here yet is refused.
+            let row = state.calls.get(&call);
+            let row = row.ok_or_else(|| Refused::not_found(format!("live call {call}")))?;
+            let site = state.site(&row.tenant);
+            let number = site.and_then(|site| view::desktop::known_number(site, row));
+            number.map(|number| (row.tenant.clone(), number, row.client.clone()))
+        };
+        let Some(customer) = customer else {
+            return Ok(());
+        };
+        let same = match number {
+            Some((tenant, number, client)) => {
+                let same = reading(&self.context, move |rows| {
+                    customers_with(rows, &tenant, number)
+                });
+                let mut same = same.await?;
+                same.retain(|one| one.is_known_to(client.as_ref()));
+                same
+            }
+            None => Vec::new(),
+        };
+        if same.iter().any(|one| one.profile.id == *customer) || self.may_attach(call, customer) {
+            return Ok(());
+        }
+        let why = format!(
+            "may only select customers matching the number of {call} or, once connected, its client"
+        );
+        Err(self.forbid(&why))
+    }
+
+    /// True if the agent is connected to `call` and could have found the customer by searching.
+    fn may_attach(&self, call: CallId, id: &CustomerId) -> bool {
+        let scope = SearchScope::of(self).filter(|scope| scope.connected == Some(call));
+        let found = scope.zip(read_customer(self.rows(), &self.tenant(), id));
+        self.sees_names() && found.is_some_and(|(scope, customer)| scope.contains(&customer))
+    }
+
+    /// The customers that match a name, number or id, and whether the search was truncated.
+    pub async fn search_customers(&self, text: String) -> Result<(Vec<Customer>, bool), Refused> {
+        let (tenant, site) = (self.tenant(), self.site()?);
+        let scope = SearchScope::of(self);
+        let scope = scope.ok_or_else(|| self.forbid("must sign in to search customers"))?;
+        self.permit_names()?;
+        self.count_change()?;
+        // A search by number would reveal masked digits.
+        let number = number_of(&site.numbering, &text)
+            .ok()
+            .filter(|_| self.mask.is_open());
+        let found = reading(&self.context, move |rows| {
+            let id = present_id(rows, &tenant, CustomerId::from(text.as_str()));
+            let mut found = Vec::from_iter(read_customer(rows, &tenant, &id));
+            if let Some(number) = number {
+                found.extend(customers_with(rows, &tenant, number));
+            }
+            found.extend(by_words(rows, &tenant, &text, limits::PAGE_MAX));
+            found
+        });
+        let mut found = found.await?;
+        let is_cut = found.len() >= limits::PAGE_MAX;
+        let mut seen = BTreeSet::new();
+        found.retain(|one| scope.contains(one) && seen.insert(one.profile.id.clone()));
+        Ok((found, is_cut))
+    }
+}
+
+/// The customers that an agent may search.
+struct SearchScope {
+    clients: BTreeSet<ClientName>,
+    /// The call that the agent has answered.
+    connected: Option<CallId>,
+    /// The client that controls the login, which then finds only that client's customers.
+    employer: Option<ClientName>,
+}
+
+impl SearchScope {
+    /// `None` for an agent who is signed out.
+    fn of(reader: &Reader) -> Option<Self> {
+        let (site, id) = (reader.site().ok()?, &reader.agent()?);
+        let employer = reader.context.client_of_bearer(reader);
+        let state = reader.state();
+        let agent = state.agents.get(&(site.tenant.clone(), id.clone()))?;
+        if let Some(call) = state.call_at(agent) {
+            let answered_at = state.own_leg(call, agent).and_then(|leg| leg.answered_at);
+            return Some(Self {
+                clients: call.client.iter().cloned().collect(),
+                connected: answered_at.map(|_| call.id),
+                employer,
+            });
+        }
+        let own = site.agents.get(id).filter(|_| agent.signed_in)?;
+        let queues: BTreeSet<_> = agent.queues(Some(own)).cloned().collect();
+        let served = site
+            .clients
+            .iter()
+            .filter(|(_, spec)| !spec.queues.is_disjoint(&queues));
+        Some(Self {
+            clients: served.map(|(name, _)| name.clone()).collect(),
+            connected: None,
+            employer,
+        })
+    }
+
+    fn contains(&self, customer: &Customer) -> bool {
+        let client = customer.profile.client.as_ref();
+        client.is_none_or(|client| self.clients.contains(client))
+            && (self.employer.is_none() || self.employer.as_ref() == client)
+    }
+}

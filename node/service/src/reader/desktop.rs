@@ -1,0 +1,205 @@
+//! The agent desktop's screens, lists and FAQ.
+
+use std::sync::Arc;
+
+use strowger_api as api;
+use strowger_core::conversation::ConversationRow;
+use strowger_core::desktop::faq::faq_use;
+use strowger_core::ids::{AgentId, ClientName, RecordId, TenantId};
+use strowger_core::number::E164;
+use strowger_core::ports::RowsRead;
+use strowger_core::site::{FaqEntry, Site};
+use strowger_core::state::command::CrmChange;
+use strowger_platform::fault::{Fault, code};
+
+use super::Reader;
+use crate::clients::visible_clients;
+use crate::crm::customers::{bad, reading};
+use crate::desktop::directory::search;
+use crate::desktop::faq::Index;
+use crate::desktop::history::Viewer;
+use crate::error::Refused;
+use crate::security::access_scope::{AccessScope, Thing};
+use crate::security::principal::scope;
+use crate::view::desktop::screen_pop::{screen_pop, targets};
+use crate::{NodeContext, view};
+
+impl Reader {
+    /// The desktop of the named agent, by default the principal's own.
+    pub async fn desk(&self, agent: Option<String>) -> Result<api::Desk, Refused> {
+        self.context.desktop_seen(&self.scope);
+        let named = agent.filter(|agent| !agent.is_empty());
+        let agent = match (named, &self.scope) {
+            (Some(agent), _) => agent,
+            (None, AccessScope::Agent(own, _)) => own.to_string(),
+            (None, AccessScope::Everything | AccessScope::Queues(..) | AccessScope::Client(_)) => {
+                let next = "write /v1/desk?agent=ID";
+                return Err(Refused::bad_request("no agent specified", next));
+            }
+        };
+        self.permit_things([("agent", agent.as_str())].into_iter())?;
+        let now = self.now();
+        let found = {
+            let state = self.state();
+            let mut found = view::desktop::desk(&state, &self.scope, now, &agent);
+            if let (Some((desk, rest)), AccessScope::Queues(..)) = (&mut found, &self.scope) {
+                let sees = |queue: &str| self.scope.sees(&state, Thing::Queue(queue));
+                view::desktop::narrow(desk, rest, sees);
+            }
+            found
+        };
+        let (mut desk, rest) = found.ok_or_else(|| Refused::not_found(format!("agent {agent}")))?;
+        let (site, mask) = (rest.site(), self.mask.clone());
+        let completing = reading(&self.context, move |rows| {
+            view::desktop::complete(rows, &mut desk, rest, &mask);
+            if mask.hides_names() {
+                view::desktop::hide_names(&mut desk, &site, &mask);
+            }
+            desk
+        });
+        let mut desk = completing.await?;
+        desk.no_new_calls = self.context.is_cut_off();
+        Ok(desk)
+    }
+
+    /// The principal's agent, or a 400.
+    pub fn require_agent(&self) -> Result<AgentId, Refused> {
+        let next = "log in as an agent, or use an agent token";
+        self.agent()
+            .ok_or_else(|| Refused::bad_request("this list belongs to the agent desktop", next))
+    }
+
+    /// Searches the agent's directory.
+    pub fn directory(&self, text: &str) -> Result<api::DeskDirectory, Refused> {
+        let agent = self.require_agent()?;
+        let site = self.site()?;
+        let client = self.context.client_of_bearer(self);
+        let state = self.state();
+        Ok(search(&state, &site, (&agent, client.as_ref()), text))
+    }
+
+    /// A page of the agent's own calls. Blocks.
+    pub fn call_history(&self, before: u64) -> Result<api::DeskHistory, Refused> {
+        let viewer = Viewer {
+            agent: &self.require_agent()?,
+            site: &*self.site()?,
+            scope: &self.scope,
+            sees_names: self.sees_names(),
+        };
+        Ok(viewer.history(self.rows(), self.now(), before))
+    }
+
+    /// The number to dial for one of the agent's due leads. Blocks.
+    pub fn lead_number(&self, id: &RecordId) -> Option<E164> {
+        let (site, agent) = (self.site().ok()?, self.agent()?);
+        let due = self.scope.due_leads(self.rows(), &site, &agent, self.now());
+        let lead = due.into_iter().find(|lead| lead.content.id == *id)?;
+        let customer = self.any_customer(lead.content.customer?.as_str())?;
+        customer.profile.numbers.first().copied()
+    }
+
+    /// Renders the screen pop of a conversation.
+    pub async fn screen_pop(&self, row: ConversationRow) -> Result<api::DeskInteraction, Refused> {
+        let site = self.site()?;
+        let targets = targets(&self.state(), &site, &row);
+        let found =
+            self.blocking(move |reader| screen_pop(reader.rows(), &site, &row, &reader.mask));
+        Ok(api::DeskInteraction {
+            targets,
+            ..found.await?
+        })
+    }
+
+    /// A page of the FAQ entries that match a question, or of all for an empty one.
+    pub async fn faq(
+        &self,
+        question: String,
+        only: Option<ClientName>,
+        skip: usize,
+        limit: usize,
+    ) -> Result<Vec<api::Faq>, Refused> {
+        let site = self.site()?;
+        let index = questions(&self.context, &site).await?;
+        let is_visible = visibility(&self.context, &site);
+        reading(&self.context, move |rows| {
+            let found = match question.trim().is_empty() {
+                true => index.entries().iter().collect(),
+                false => index.find(&question, usize::MAX),
+            };
+            found
+                .into_iter()
+                .filter(|entry| is_visible(entry) && (only.is_none() || entry.client == only))
+                .skip(skip)
+                .take(limit)
+                .map(|entry| shown(rows, &site.tenant, entry))
+                .collect()
+        })
+        .await
+    }
+
+    /// Counts that somebody has opened the answer to a question.
+    pub async fn count_faq_view(&self, id: String, question: String) -> Result<(), Refused> {
+        let site = self.site()?;
+        let index = questions(&self.context, &site).await?;
+        let mut known = index.entries().iter();
+        let is_visible = visibility(&self.context, &site);
+        let Some(entry) = known.find(|entry| entry.question == question && is_visible(entry))
+        else {
+            // A text of any length would otherwise go through the log, and be kept.
+            return Err(bad("no such FAQ entry".to_owned()));
+        };
+        let counted = self.propose(Some(id), CrmChange::FaqOpened(counter(entry)));
+        counted.await.map(drop)
+    }
+}
+
+/// The usual questions of a site, ready to be searched.
+async fn questions(context: &Arc<NodeContext>, site: &Arc<Site>) -> Result<Arc<Index>, Refused> {
+    let look = || {
+        let (context, site) = (Arc::clone(context), Arc::clone(site));
+        move |_: &dyn RowsRead| context.questions.of(&site, context.blobs.store())
+    };
+    if let Some(known) = reading(context, look()).await? {
+        return Ok(known);
+    }
+    // The file of a new site may still be under way to this node.
+    if let Some(file) = site.workplace.questions {
+        let _turn = context.questions.fetching.lock().await;
+        context.blobs.repair_one(&context.cluster, file.blob).await;
+    }
+    let known = reading(context, look()).await?;
+    known.ok_or_else(|| {
+        let what = "the FAQ is not available on any reachable node";
+        let next = "start the nodes that are down, or reapply the site file";
+        Refused(Fault::new(code::BLOB_MAJORITY, what, next))
+    })
+}
+
+/// Selects the shared entries, and those of the clients in the bearer's scope.
+fn visibility(context: &NodeContext, site: &Site) -> impl Fn(&FaqEntry) -> bool + use<> {
+    let clients = visible_clients(&context.state.read(), site, &scope());
+    move |entry: &FaqEntry| {
+        entry
+            .client
+            .as_ref()
+            .is_none_or(|client| clients.contains(client))
+    }
+}
+
+/// The key of an entry's view count. Clients may have the same question.
+fn counter(entry: &FaqEntry) -> String {
+    match &entry.client {
+        Some(client) => format!("{client}\0{}", entry.question),
+        None => entry.question.clone(),
+    }
+}
+
+fn shown(rows: &dyn RowsRead, tenant: &TenantId, entry: &FaqEntry) -> api::Faq {
+    api::Faq {
+        question: entry.question.clone(),
+        answer: entry.answer.clone(),
+        keywords: entry.keywords.clone(),
+        opened: faq_use(rows, tenant, &counter(entry)).opened,
+        client: entry.client.as_ref().map(ToString::to_string),
+    }
+}

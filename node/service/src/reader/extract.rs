@@ -1,0 +1,66 @@
+//! The router's state, and the three extractors that open it.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+
+use super::Reader;
+use crate::NodeContext;
+use crate::error::Refused;
+
+/// The router's state. It is opaque, so a handler cannot extract the context with axum's `State`.
+#[derive(Clone)]
+pub struct ApiState(Arc<NodeContext>);
+
+impl From<Arc<NodeContext>> for ApiState {
+    fn from(context: Arc<NodeContext>) -> Self {
+        Self(context)
+    }
+}
+
+/// All data, for a principal without a scope. Any other gets a 403.
+pub struct Unscoped(pub Arc<NodeContext>);
+
+/// All data, whoever asks. Its users are listed, with reasons, in `docs/internals/extending.md`.
+pub struct Bypass(pub Arc<NodeContext>);
+
+impl Bypass {
+    /// Leaves a reader's scope.
+    pub fn of(reader: &Reader) -> Arc<NodeContext> {
+        Arc::clone(&reader.context)
+    }
+}
+
+impl Unscoped {
+    /// For the part of an operation that only principals without a scope may use.
+    pub fn of(reader: &Reader) -> Result<Arc<NodeContext>, Refused> {
+        let context = reader.scope.is_everything().then(|| Bypass::of(reader));
+        context.ok_or_else(|| reader.forbid("is limited to a client, queues or an agent"))
+    }
+}
+
+impl FromRequestParts<ApiState> for Reader {
+    type Rejection = Refused;
+
+    async fn from_request_parts(_: &mut Parts, state: &ApiState) -> Result<Self, Refused> {
+        Self::new(Arc::clone(&state.0))
+    }
+}
+
+impl FromRequestParts<ApiState> for Unscoped {
+    type Rejection = Refused;
+
+    async fn from_request_parts(_: &mut Parts, state: &ApiState) -> Result<Self, Refused> {
+        Self::of(&Reader::new(Arc::clone(&state.0))?).map(Self)
+    }
+}
+
+impl FromRequestParts<ApiState> for Bypass {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(_: &mut Parts, state: &ApiState) -> Result<Self, Infallible> {
+        Ok(Self(Arc::clone(&state.0)))
+    }
+}

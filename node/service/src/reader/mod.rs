@@ -1,0 +1,151 @@
+//! The [`Reader`]: a handler's only access to data, scoped to its principal and masked.
+//!
+//! No public method hands out the [`NodeContext`], the [`State`] or the store. `rules` decides which rows are visible
+//! and `rows` reads them. The domain files render visible rows, and compute aggregates within the scope.
+
+mod acd;
+mod call;
+mod conversation;
+mod crm;
+mod customer_search;
+mod desktop;
+mod extract;
+mod outbound;
+mod quality;
+mod recording;
+mod rows;
+mod rules;
+mod security;
+mod statistics;
+mod talk;
+mod voicemail;
+
+use std::ops::Deref;
+use std::sync::{Arc, OnceLock};
+
+use jiff::tz::TimeZone;
+use strowger_api as api;
+use strowger_core::ids::{ClientName, TenantId};
+use strowger_core::ports::RowsRead;
+use strowger_core::site::Site;
+use strowger_core::state::State;
+use strowger_core::state::command::{Command, CrmChange, Reply};
+use strowger_core::time::TimeMs;
+use strowger_speech::tts::Voices;
+use strowger_statistics::Of;
+
+use crate::NodeContext;
+use crate::commit::note;
+use crate::crm::customers::propose;
+use crate::error::Refused;
+use crate::security::access_scope::{CaseSight, Thing};
+use crate::security::principal::Bearer;
+
+pub use self::extract::{ApiState, Bypass, Unscoped};
+pub use self::talk::Talk;
+
+/// Reads on behalf of a principal, to which it dereferences.
+#[derive(Clone)]
+pub struct Reader {
+    pub(crate) context: Arc<NodeContext>,
+    bearer: Arc<Bearer>,
+    rows: Arc<dyn RowsRead + Send + Sync>,
+    /// Computed once per request, because it visits every agent.
+    cases: Arc<OnceLock<CaseSight>>,
+}
+
+impl Deref for Reader {
+    type Target = Bearer;
+
+    fn deref(&self) -> &Bearer {
+        &self.bearer
+    }
+}
+
+/// Forwards methods of the context that return no rows.
+macro_rules! forward {
+    ($($name:ident($($argument:ident: $input:ty),*) -> $output:ty;)+) => {$(
+        #[doc = concat!("See [`NodeContext::", stringify!($name), "`].")]
+        pub fn $name(&self, $($argument: $input),*) -> $output {
+            self.context.$name($($argument),*)
+        }
+    )+};
+}
+
+impl Reader {
+    /// The reader of the current request's principal.
+    pub fn new(context: Arc<NodeContext>) -> Result<Self, Refused> {
+        Ok(Self {
+            bearer: Arc::new(Bearer::present()?),
+            rows: context.cluster.rows(),
+            cases: Arc::default(),
+            context,
+        })
+    }
+
+    forward! {
+        now() -> TimeMs;
+        next_id() -> u64;
+        tenant() -> TenantId;
+        zone() -> TimeZone;
+        site() -> Result<Arc<Site>, Refused>;
+        level_2_site(feature: &str) -> Result<Arc<Site>, Refused>;
+        has_level(level: u32) -> bool;
+        require_level(level: u32, feature: &str) -> Result<(), Refused>;
+        majority() -> impl Future<Output = Result<(), Refused>>;
+        commit(command: &Command) -> impl Future<Output = Result<Reply, Refused>>;
+        named(of: Of, word: Option<&str>) -> Result<Option<String>, Refused>;
+        requested_client(site: &Site, name: Option<&str>) -> Result<Option<ClientName>, Refused>;
+        permit_numbers() -> Result<(), Refused>;
+        permit_names() -> Result<(), Refused>;
+        permit_command(action: &api::Action) -> Result<(), Refused>;
+        count_command(action: &api::Action) -> Result<(), Refused>;
+    }
+
+    /// True unless an object is out of scope.
+    pub fn sees(&self, thing: Thing<'_>) -> bool {
+        self.scope.sees(&self.state(), thing)
+    }
+
+    /// Refuses objects that are out of scope, each given as kind and name.
+    pub fn permit_things<'a>(
+        &self,
+        things: impl Iterator<Item = (&'a str, &'a str)>,
+    ) -> Result<(), Refused> {
+        self.context.permit_things(self, things)
+    }
+
+    /// Counts and returns a 403.
+    pub fn forbid(&self, why: &str) -> Refused {
+        self.context.forbid(self, why)
+    }
+
+    /// Counts a change against the principal's rate limit.
+    pub fn count_change(&self) -> Result<(), Refused> {
+        self.context.count_change(self)
+    }
+
+    /// Commits a CRM change.
+    pub async fn propose(&self, id: Option<String>, change: CrmChange) -> Result<Reply, Refused> {
+        propose(&self.context, id, change).await
+    }
+
+    /// Writes the audit entry of a request that commits nothing else.
+    pub async fn audit(&self) -> Result<(), Refused> {
+        note(&self.context).await
+    }
+
+    /// The TTS engine.
+    pub fn voices(&self) -> Arc<Voices> {
+        self.context.gauges.voices()
+    }
+
+    /// The lock is not reentrant: while it is held, call no method that takes it.
+    fn state(&self) -> impl Deref<Target = State> {
+        self.context.state.read()
+    }
+
+    fn rows(&self) -> &dyn RowsRead {
+        &*self.rows
+    }
+}

@@ -1,0 +1,89 @@
+//! Campaigns and their tasks.
+
+use strowger_api as api;
+use strowger_core::ids::{CampaignName, TaskId};
+use strowger_core::outbound::campaign::CampaignRow;
+use strowger_core::outbound::compliance::read_compliance;
+use strowger_core::outbound::task::{Task, keys, tasks_at};
+
+use super::Reader;
+use crate::crm::customers::reading;
+use crate::error::Refused;
+use crate::limits;
+use crate::outbound::dnc_repair;
+use crate::view::outbound::{dialer, tasks};
+
+impl Reader {
+    /// Renders the campaigns in the site's order, or only one.
+    pub async fn campaigns(
+        &self,
+        only: Option<&CampaignName>,
+    ) -> Result<Vec<api::Campaign>, Refused> {
+        let (site, now) = (self.site()?, self.now());
+        let mut all: Vec<_> = site.records.campaigns.iter().collect();
+        all.retain(|(name, _)| {
+            only.is_none_or(|only| only == *name) && self.scope.sees_campaign(&site, name)
+        });
+        all.sort_by_key(|(_, spec)| spec.place);
+        let mut list: Vec<_> = all
+            .into_iter()
+            .map(|one| tasks::campaign(&self.state(), &site, one))
+            .collect();
+        reading(&self.context, move |rows| {
+            for campaign in &mut list {
+                tasks::take_later_out(rows, (&site.tenant, now), campaign);
+            }
+            list
+        })
+        .await
+    }
+
+    /// Renders a campaign's compliance report. Blocks.
+    pub fn compliance(&self, campaign: Option<CampaignRow>, daily: bool) -> Vec<api::Compliance> {
+        let days = campaign.map(|row| read_compliance(self.rows(), &(row.tenant, row.name)));
+        dialer::compliance(&days.unwrap_or_default(), daily)
+    }
+
+    /// Renders a task. Clients do not see customers' cards, and so not their names.
+    pub fn task(&self, row: &Task) -> api::Task {
+        let mut task = tasks::named_task(self.rows(), &row.tenant, row);
+        task.name.take_if(|_| self.scope.is_clients());
+        self.mask.task(task)
+    }
+
+    /// Waits until this node has checked the DNC list.
+    pub async fn dnc_checked(&self) -> Result<(), Refused> {
+        dnc_repair::until_checked(&self.context).await
+    }
+
+    /// Renders the next selected tasks of an index, of which it reads a bounded part. Blocks.
+    pub fn tasks(
+        &self,
+        list: &[u8],
+        after: Option<TaskId>,
+        limit: usize,
+        is_selected: impl Fn(&Task) -> bool,
+    ) -> api::TaskPage {
+        let (rows, tenant) = (self.rows(), &self.tenant());
+        let mut after = after.map(|id| keys::newest_first(list.to_vec(), id));
+        let mut page = api::TaskPage::default();
+        for _ in 0..limits::TASK_PAGES {
+            let found = tasks_at(rows, tenant, (list, after.as_deref()), limits::PAGE_DEFAULT);
+            let Some(last) = found.last().map(|last| last.id) else {
+                page.next = None;
+                return page;
+            };
+            after = Some(keys::newest_first(list.to_vec(), last));
+            page.next = Some(last.to_string());
+            let visible = found.into_iter().filter_map(|task| self.admit(task));
+            for task in visible.filter(&is_selected) {
+                page.tasks.push(self.task(&task));
+                if page.tasks.len() >= limit {
+                    page.next = Some(task.id.to_string());
+                    return page;
+                }
+            }
+        }
+        page
+    }
+}

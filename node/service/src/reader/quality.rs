@@ -1,0 +1,94 @@
+//! Quality reviews, scores and training calls.
+
+use strowger_api as api;
+use strowger_core::call::cdr::record_of;
+use strowger_core::ids::ReviewId;
+use strowger_core::quality::score::{ScoreRow, scores};
+use strowger_core::quality::store::{Index, indexed};
+use strowger_core::quality::{ReviewRequest, ReviewRow, ReviewState};
+use strowger_core::recording::RecordingRow;
+use strowger_core::security::access::Role;
+use strowger_core::time::TimeMs;
+use strowger_core::training::TrainingRow;
+use strowger_platform::masking::HIDDEN;
+
+use super::Reader;
+use crate::error::Refused;
+use crate::view;
+
+impl Reader {
+    /// Renders a review. Calibrators see only their own scores, and readers no replies.
+    pub fn review(&self, row: &ReviewRow) -> api::ReviewDetail {
+        let mut detail = view::quality::detail(&self.site().unwrap_or_default(), row);
+        detail.playable = self.review_recording(row).is_ok();
+        if row.state == ReviewState::Calibrating {
+            detail.evaluations.retain(|one| one.by == self.name);
+            detail.comments.retain(|one| one.by == self.name);
+        }
+        if self.role == Role::Reader {
+            detail.replies.clear();
+            if self.mask.hides_names() {
+                let feedback = detail.evaluations.iter_mut().map(|one| &mut one.feedback);
+                let comments = detail.comments.iter_mut().map(|one| &mut one.text);
+                for text in feedback.chain(comments).filter(|text| !text.is_empty()) {
+                    HIDDEN.clone_into(text);
+                }
+            }
+        }
+        detail
+    }
+
+    /// The review's recording, if the bearer may play it. An agent never hears what was said in their absence.
+    pub fn review_recording(&self, review: &ReviewRow) -> Result<RecordingRow, Refused> {
+        let agent_may_play = |recording: &RecordingRow| {
+            // Access follows the current configuration, unlike the criteria.
+            let site = self.site().unwrap_or_default();
+            let card = site
+                .quality
+                .scorecards
+                .get(&review.scorecard)
+                .unwrap_or(&review.form);
+            let cdr = record_of(self.rows(), recording.call);
+            card.agent_playback
+                && recording.agents.len() == 1
+                && cdr.is_none_or(|cdr| cdr.transfers.is_empty())
+        };
+        let recording = review
+            .work
+            .recording
+            .and_then(|id| self.row::<RecordingRow>(id));
+        recording
+            .filter(|row| self.role != Role::Agent || agent_may_play(row))
+            .ok_or_else(|| Refused::not_found(format!("recording for {}", review.id)))
+    }
+
+    /// Refuses a review of work that is out of scope.
+    pub fn permit_review(&self, request: &ReviewRequest) -> Result<(), Refused> {
+        let work = self.state().reviewed_work(self.rows(), request);
+        let work = work.map_err(|refusal| Refused::by_state(&refusal))?;
+        let why = "may not review work in another queue: name the agent of your own";
+        self.scope
+            .sees_work(&work)
+            .then_some(())
+            .ok_or_else(|| self.forbid(why))
+    }
+
+    /// The reviews of an index, newest first. Blocks.
+    pub fn reviews(
+        &self,
+        index: Index<'_>,
+        after: Option<ReviewId>,
+    ) -> impl Iterator<Item = ReviewRow> {
+        indexed(self.rows(), index, after).filter_map(|row| self.admit(row))
+    }
+
+    /// The scores of a period. Blocks.
+    pub fn scores(&self, from: TimeMs, to: TimeMs) -> impl Iterator<Item = ScoreRow> {
+        scores(self.rows(), from, to).filter_map(|row| self.admit(row))
+    }
+
+    /// Renders a training call.
+    pub fn training_call(&self, row: TrainingRow) -> api::TrainingCall {
+        view::quality::training_call(self.rows(), row)
+    }
+}

@@ -1,0 +1,170 @@
+//! Recordings and their audio. Playback is audited.
+
+use strowger_api as api;
+use strowger_core::call::cdr::record_of;
+use strowger_core::ids::{CallId, RecordingId};
+use strowger_core::ports::Table;
+use strowger_core::recording::RecordingRow;
+use strowger_core::state::decode_row;
+use strowger_core::time::TimeMs;
+use strowger_core::training::TrainingRow;
+use strowger_platform::fault::{Fault, code};
+use strowger_recording::catalog::Catalog;
+use strowger_recording::layout::{Layout, RATE};
+use strowger_recording::opus;
+use strowger_recording::wav::Wav;
+use tokio::sync::mpsc;
+
+use super::Reader;
+use crate::error::Refused;
+use crate::recording::links::Link;
+use crate::reverse_scan::newest_first;
+use crate::security::access_scope::Withheld;
+use crate::security::principal::about;
+use crate::view::recording::recording;
+
+impl Reader {
+    /// The row of a recording that the bearer sees, by its id or that of its call.
+    pub fn find_recording(&self, id: &str) -> Result<RecordingRow, Refused> {
+        let of_call = || self.recording_of(id.parse().ok()?);
+        let row = id
+            .parse()
+            .ok()
+            .or_else(of_call)
+            .and_then(|id| self.row::<RecordingRow>(id));
+        let row = row.ok_or_else(|| Refused::not_found(format!("recording {id}")))?;
+        about(&row.id.to_string());
+        Ok(row)
+    }
+
+    fn recording_of(&self, call: CallId) -> Option<RecordingId> {
+        let live = self.state().calls.get(&call).map(|row| row.recording.id);
+        live.unwrap_or_else(|| match record_of(self.rows(), call) {
+            Some(cdr) => cdr.recording,
+            None => TrainingRow::read(self.rows(), call)?.recording,
+        })
+    }
+
+    /// The recordings below an id, newest first. A hidden one yields only its id, as a cursor. Blocks.
+    pub fn recordings(
+        &self,
+        before: u64,
+        since: Option<TimeMs>,
+    ) -> impl Iterator<Item = (RecordingId, Option<RecordingRow>)> {
+        newest_first(self.rows(), Table::Recording, before)
+            .filter_map(|(_, value)| decode_row::<RecordingRow>(&value))
+            .take_while(move |row| Some(row.began_at) >= since)
+            .map(|row| (row.id, self.admit(row)))
+    }
+
+    /// The numbers of a call that are withheld from the principal.
+    pub fn withheld(&self, call: CallId) -> Withheld {
+        self.scope
+            .withheld_in(&self.context.state, self.rows(), call)
+    }
+
+    /// Writes an audit entry, at most once an hour per key.
+    pub async fn audit_once(&self, key: String) -> Result<(), Refused> {
+        let (heard, now) = (&self.context.heard, self.now());
+        if !heard.is_noted(&key, now) {
+            self.audit().await?;
+            heard.note(key, now);
+        }
+        Ok(())
+    }
+
+    /// The audio of a visible recording or voicemail.
+    pub async fn audio(&self, id: RecordingId, check_damage: bool) -> Result<Wav, Refused> {
+        let mut audio = Wav::find(self.catalog(id)?, id)
+            .await
+            .map_err(|why| unavailable(id, &why))?
+            .ok_or_else(|| silent(id))?;
+        if check_damage {
+            audio.layout.mark_damage(&self.context.cluster, id).await;
+        }
+        Ok(audio)
+    }
+
+    /// Streams audio as Ogg Opus.
+    pub fn opus(&self, id: RecordingId, audio: Wav) -> Result<axum::body::Body, Refused> {
+        let (sender, mut parts) = mpsc::channel(4);
+        tokio::spawn(opus::send(self.catalog(id)?, id, audio.layout, sender));
+        let parts = futures_util::stream::poll_fn(move |task| parts.poll_recv(task));
+        Ok(axum::body::Body::from_stream(parts))
+    }
+
+    fn catalog(&self, id: RecordingId) -> Result<Catalog, Refused> {
+        if self.row::<RecordingRow>(id).is_none() {
+            self.find_voicemail(&id.to_string())?;
+        }
+        Ok(self.context.recordings())
+    }
+
+    /// A recording as the bearer sees it.
+    pub fn recording(&self, row: &RecordingRow) -> api::Recording {
+        let lost = self.state().has_lost_sound(row) || self.context.gauges.is_audio_lost(row.id);
+        let cdr = self.row(row.call).map(|cdr| self.cdr(&cdr, true));
+        let (customer, name, outcome) = cdr
+            .map(|cdr| (cdr.customer, cdr.name, cdr.summary.outcome))
+            .unwrap_or_default();
+        self.withheld(row.call).redact(api::Recording {
+            lost,
+            customer,
+            name,
+            outcome,
+            length_ms: (row.samples > 0 && !lost).then(|| row.samples * 1_000 / RATE),
+            ..recording(row)
+        })
+    }
+
+    /// Renders a recording with its gaps and copies.
+    pub async fn recording_detail(&self, row: RecordingRow) -> api::Recording {
+        let mut layout = match row.archived() {
+            Some(object) => Layout::of_object(object),
+            None => Layout::find(&self.context.cluster, row.id).await,
+        };
+        layout.mark_damage(&self.context.cluster, row.id).await;
+        let lasts = |samples: u64| samples * 1_000 / RATE;
+        let gaps = layout.gaps.iter().map(|gap| api::RecordingGap {
+            at_ms: lasts(gap.begins),
+            missing_ms: lasts(gap.samples),
+            cause: gap.why.as_str().to_owned(),
+        });
+        let copies = self.state().holders_of(&row).len();
+        let shown = self.recording(&row);
+        api::Recording {
+            copies: u64::try_from(copies).ok().filter(|copies| *copies > 0),
+            lost: shown.lost && layout.parts.is_empty(),
+            length_ms: (!layout.parts.is_empty()).then(|| lasts(layout.samples)),
+            gaps: gaps.collect(),
+            ..shown
+        }
+    }
+
+    /// Issues a playback link.
+    pub async fn recording_link(&self, id: &str) -> Result<api::RecordingLink, Refused> {
+        let row = self.find_recording(id)?;
+        self.audit().await?;
+        let link = Link::from_now(row.id, self.author, self.now());
+        Ok(api::RecordingLink {
+            path: link.path(&self.context.vault),
+            expires_at: link.ends_at.rfc3339(),
+        })
+    }
+}
+
+/// The refusal for a recording or message whose sound cannot be heard.
+fn silent(id: RecordingId) -> Refused {
+    let what = format!("the audio of {id} is not available on any reachable node");
+    let next = "start the nodes that are down; `strowger doctor` reports whether audio is permanently lost";
+    Refused(Fault::new(code::NOT_FOUND, what, next))
+}
+
+fn unavailable(id: RecordingId, why: &std::io::Error) -> Refused {
+    let what = format!("{id} cannot be read from the archive: {why}");
+    Refused(Fault::new(
+        code::ARCHIVE,
+        what,
+        "check the archive storage and [archive] in the node file",
+    ))
+}

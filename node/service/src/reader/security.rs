@@ -1,0 +1,164 @@
+//! The users, tokens and limits that a principal manages.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use strowger_api as api;
+use strowger_core::ids::NodeId;
+use strowger_core::limits::TOKEN_NAME_BYTES;
+use strowger_core::security::access::{ADMIN, Role, TokenSpec};
+use strowger_core::security::user::{UserChange, UserRow};
+use strowger_core::state::State;
+
+use super::Reader;
+use crate::clients::is_suspended;
+use crate::commit::applied;
+use crate::error::Refused;
+use crate::security::access_scope::Thing;
+use crate::security::login::{self, credentials};
+use crate::security::principal::Bearer;
+use crate::{limits, view};
+
+const OUT_OF_SCOPE: &str =
+    "may manage only users within its scope, such as agents whose queues are all in it";
+
+impl Reader {
+    /// The users, each with the number of its sessions.
+    pub fn users(&self) -> Vec<(UserRow, u64)> {
+        let users = self.list::<UserRow>().into_iter();
+        let state = self.state();
+        let mut sessions: BTreeMap<&str, u64> = BTreeMap::new();
+        for row in state.tokens.values().filter(|row| row.is_session) {
+            *sessions.entry(&row.spec.name).or_default() += 1;
+        }
+        users
+            .map(|user| {
+                let count = sessions.get(user.name()).copied();
+                (user, count.unwrap_or(0))
+            })
+            .collect()
+    }
+
+    /// A user whom the principal may change.
+    pub fn managed_user(&self, name: &str) -> Result<UserRow, Refused> {
+        let user = self
+            .state()
+            .users
+            .get(&credentials::normalise_name(name))
+            .cloned();
+        let client = self.scope.client().cloned();
+        let user = user.filter(|user| client.is_none() || user.access.client == client);
+        let user = user.ok_or_else(|| Refused::not_found(format!("user {name:.80}")))?;
+        self.authorise(&user.access)?;
+        Ok(user)
+    }
+
+    /// Checks that the bearer may create this user or token.
+    pub fn authorise_new(&self, access: &TokenSpec) -> Result<(), Refused> {
+        self.authorise(access)?;
+        let state = self.state();
+        if is_suspended(&state, access) {
+            return Err(
+                self.forbid("may not give a client the login of an agent who also serves another")
+            );
+        }
+        let Some(client) = self.scope.client() else {
+            return Ok(());
+        };
+        let tokens = state
+            .tokens
+            .values()
+            .filter(|row| !row.is_session)
+            .map(|row| &row.spec);
+        let users = state.users.values().map(|user| &user.access);
+        // Command outcomes and audit entries are attributed by name.
+        if tokens.clone().chain(users.clone()).any(|other| {
+            !other.name.is_empty() && other.name == access.name && other.client != access.client
+        }) {
+            return Err(Refused::bad_request(
+                format!("the name {} is taken", access.name),
+                "choose another name",
+            ));
+        }
+        let owned = tokens
+            .chain(users.filter(|user| user.agent.is_none()))
+            .filter(|other| other.client.as_ref() == Some(client));
+        let most = limits::CLIENT_CREDENTIALS_MAX;
+        if owned.count() >= most {
+            return Err(self.forbid(&format!("may not exceed {most} tokens and non-agent users")));
+        }
+        Ok(())
+    }
+
+    fn authorise(&self, access: &TokenSpec) -> Result<(), Refused> {
+        if !may_manage(&self.state(), self, access) {
+            return Err(self.forbid(OUT_OF_SCOPE));
+        }
+        self.count_change()
+    }
+
+    /// Commits a change to a user.
+    pub async fn change_user(&self, user: &UserRow, change: UserChange) -> Result<(), Refused> {
+        let is_logout = matches!(change, UserChange::Logout);
+        login::change(&self.context, user, change).await?;
+        let is_done = |state: &State| !is_logout || state.sessions_of(user.name()).is_empty();
+        applied(&self.context, is_done).await;
+        Ok(())
+    }
+
+    /// This node's address, for invitation links.
+    pub fn node_address(&self) -> Option<IpAddr> {
+        let id = NodeId(self.context.cluster.node());
+        self.state().nodes.get(&id).map(|node| node.address)
+    }
+
+    /// The name for the token of an agent that was given none: the agent's id. If another token has it, a number follows.
+    /// Changes by the agent are signed with it.
+    pub fn default_token_name(&self, agent: &str) -> String {
+        let state = self.state();
+        let is_taken = |name: &str| {
+            let mut tokens = state.tokens.values();
+            name == ADMIN || tokens.any(|row| !row.is_session && row.spec.name == name)
+        };
+        let names = (2..).map(|number| format!("{agent}-{number}"));
+        let mut names = std::iter::once(agent.to_owned()).chain(names);
+        let name = names.find(|name| !is_taken(name));
+        let name = name.filter(|name| name.len() <= TOKEN_NAME_BYTES);
+        name.unwrap_or_default()
+    }
+
+    /// The spending limits and client quotas.
+    pub fn limits(&self) -> Vec<api::Limit> {
+        let now = self.now();
+        let state = self.state();
+        let mut list = if self.scope.is_everything() {
+            view::security::limits::limits(&state, now)
+        } else {
+            Vec::new()
+        };
+        list.extend(view::clients::quotas::usage(
+            &state,
+            self.rows(),
+            self.scope.client(),
+        ));
+        list
+    }
+}
+
+/// Whoever holds an invitation can act as its user, so a shared queue or a loan is not enough.
+pub(super) fn may_manage(state: &State, bearer: &Bearer, access: &TokenSpec) -> bool {
+    if bearer.scope.is_clients() && bearer.scope.client() != access.client.as_ref() {
+        return false;
+    }
+    let Some(agent) = &access.agent else {
+        return bearer.role == Role::Admin || bearer.scope.is_client_admin();
+    };
+    let spec = state
+        .site(&access.tenant)
+        .and_then(|site| site.agents.get(agent));
+    let row = state.agents.get(&(access.tenant.clone(), agent.clone()));
+    let loans = row.into_iter().flat_map(|row| row.loans.keys());
+    let mut queues = spec.into_iter().flat_map(|spec| &spec.queues).chain(loans);
+    (bearer.scope.is_everything() || spec.is_some_and(|spec| !spec.queues.is_empty()))
+        && queues.all(|queue| bearer.scope.sees(state, Thing::Queue(queue.as_str())))
+}

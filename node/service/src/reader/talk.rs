@@ -1,0 +1,154 @@
+//! The call, live or ended, that a desktop command writes about. Permission for it extends to its customer.
+
+use std::collections::BTreeMap;
+
+use strowger_api as api;
+use strowger_core::call::Caller;
+use strowger_core::call::cdr::{CdrRow, record_of};
+use strowger_core::crm::lead::lead_in;
+use strowger_core::crm::{Customer, Direction};
+use strowger_core::desktop::notes::Summary;
+use strowger_core::ids::{CallId, ClientName, CustomerId, Extension};
+use strowger_core::number::E164;
+use strowger_core::outbound::task::CallTask;
+use strowger_core::site::Site;
+use strowger_core::time::TimeMs;
+use strowger_dialplan::{directory, numbering};
+
+use super::Reader;
+use crate::error::Refused;
+use crate::security::access_scope::{AccessScope, Thing};
+use crate::{tenant, view};
+
+/// A call that the principal may write about. Only [`Reader::talk`] creates one.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct Talk {
+    /// Its id.
+    pub call: CallId,
+    /// Its start.
+    pub started_at: TimeMs,
+    /// The linked customer.
+    pub customer: Option<CustomerId>,
+    /// The client that it is handled for.
+    pub client: Option<ClientName>,
+    /// The campaign task that it was placed for.
+    pub task: Option<CallTask>,
+    /// The external party's number.
+    pub number: Option<E164>,
+    /// Its outcome and notes.
+    pub summary: Summary,
+}
+
+impl Reader {
+    /// Refuses somebody who would write about a talk that the own token does not show.
+    pub fn permit_talk(&self, call: CallId) -> Result<(), Refused> {
+        let is_seen = {
+            let state = self.state();
+            match &self.scope {
+                AccessScope::Everything => true,
+                AccessScope::Agent(own, _) => {
+                    let key = tenant(&state).map(|tenant| (tenant, own.clone()));
+                    let agent = key.as_ref().and_then(|key| state.agents.get(key));
+                    let is_hidden = agent.is_some_and(|agent| {
+                        agent
+                            .workplace
+                            .last
+                            .as_ref()
+                            .is_some_and(|last| last.call == call)
+                            && !self.scope.sees_last_call(&state, agent)
+                    });
+                    !is_hidden && key.is_some_and(|key| state.has_talk(&key, call))
+                }
+                AccessScope::Queues(..) | AccessScope::Client(_) => {
+                    let name = call.to_string();
+                    state.calls.contains_key(&call) && self.scope.sees(&state, Thing::Call(&name))
+                }
+            }
+        };
+        if is_seen {
+            return Ok(());
+        }
+        if let AccessScope::Agent(..) = self.scope {
+            let why = format!("may only update the current or previous call, not {call}");
+            return Err(self.forbid(&why));
+        }
+        if self.row::<CdrRow>(call).is_some() {
+            return Ok(());
+        }
+        Err(self.forbid(&format!("has no access to {call}")))
+    }
+
+    /// The call, if [`Self::permit_talk`] allows it.
+    pub fn talk(&self, call: CallId) -> Result<Talk, Refused> {
+        self.permit_talk(call)?;
+        let (site, live) = (self.site()?, self.state().calls.get(&call).cloned());
+        let number = live
+            .as_ref()
+            .map(|row| view::desktop::known_number(&site, row));
+        // Once the CDR is written, edits go there.
+        if live.as_ref().is_none_or(|row| row.recorded)
+            && let Some(row) = record_of(self.rows(), call)
+        {
+            return Ok(Talk {
+                call,
+                number: number.unwrap_or_else(|| external_number(&site, &row)),
+                started_at: row.started_at,
+                customer: row.customer,
+                client: row.client,
+                task: row.task,
+                summary: row.summary,
+            });
+        }
+        let row = live.ok_or_else(|| Refused::not_found(call))?;
+        Ok(Talk {
+            call,
+            number: number.flatten(),
+            started_at: row.started_at,
+            customer: row.customer,
+            client: row.client,
+            task: row.task,
+            summary: row.summary,
+        })
+    }
+
+    /// The call's customer.
+    pub fn customer_of(&self, talk: &Talk) -> Option<Customer> {
+        self.any_customer(talk.customer.as_ref()?.as_str())
+    }
+
+    /// The fields of the call's lead. Blocks.
+    pub fn lead_fields(&self, site: &Site, talk: &Talk) -> BTreeMap<String, String> {
+        let source = (talk.call, talk.customer.as_ref(), talk.client.as_ref());
+        let lead = lead_in(self.rows(), site, source, (talk.started_at, self.now()));
+        lead.map(|lead| lead.content.fields).unwrap_or_default()
+    }
+
+    /// Searches the products of the call's client. Blocks.
+    pub fn products(
+        &self,
+        site: &Site,
+        talk: &Talk,
+        words: &str,
+        limit: usize,
+    ) -> Vec<api::DeskProduct> {
+        view::crm::products(self.rows(), site, (words, talk.client.as_ref()), limit)
+    }
+
+    /// The client whose DNC list gets an opt-out in this call.
+    pub fn dnc_list_of(&self, talk: &Talk) -> Option<ClientName> {
+        let tenant = self.tenant();
+        self.state()
+            .dnc_list_of_call(self.rows(), &tenant, talk.call)
+    }
+}
+
+fn external_number(site: &Site, row: &CdrRow) -> Option<E164> {
+    // The customer of a callback called first.
+    if row.direction == Direction::In || row.callback.is_some() {
+        return numbering::e164(&site.numbering, &row.from);
+    }
+    // Strips the outside line prefix.
+    let from = Caller::at_extension(Extension::from(row.from.as_str()));
+    directory::called(site, &from, &row.to)
+}

@@ -1,0 +1,122 @@
+//! Voicemail. An extension's is for its agent and administrators, a queue's for its supervisors.
+
+use axum::Json;
+use strowger_api as api;
+use strowger_core::ids::{MailboxName, RecordingId};
+use strowger_core::security::access::Role;
+use strowger_core::site::MailboxOwner;
+use strowger_core::state::State;
+use strowger_core::time::TimeMs;
+use strowger_core::voicemail::mailbox::MessageRow;
+
+use super::Reader;
+use crate::error::Refused;
+use crate::named::One;
+use crate::security::access_scope::{ANONYMOUS, AccessScope, Thing};
+use crate::security::principal::Bearer;
+use crate::tenant;
+use crate::view::recording::has_lost_sound;
+
+impl Reader {
+    /// The mailboxes.
+    pub fn mailboxes(&self) -> Vec<api::Mailbox> {
+        let (_, lost) = self.context.gauges.lost_sounds();
+        let state = self.state();
+        let Some(tenant) = tenant(&state) else {
+            return Vec::new();
+        };
+        let site = state.site(&tenant);
+        let all = site.into_iter().flat_map(|site| &site.mailboxes.all);
+        let all = all.filter(|(_, spec)| may_hear(&state, self, &spec.owner));
+        let shown = all.map(|(name, spec)| {
+            let key = (tenant.clone(), name.clone());
+            let counts = state.message_counts(&key);
+            let silent = state.messages_in(&key);
+            let silent = silent.filter(|row| has_lost_sound(row, &lost));
+            let count = |messages: usize| u64::try_from(messages).unwrap_or(u64::MAX);
+            let of = match &spec.owner {
+                MailboxOwner::Extension(_) => "extension",
+                MailboxOwner::Queue(_) => "queue",
+            };
+            api::Mailbox {
+                name: name.to_string(),
+                of: of.to_owned(),
+                new: count(counts.new),
+                heard: count(counts.heard),
+                lost: count(silent.count()),
+                greeting: state.own_greeting(&key).map(|row| row.id.to_string()),
+            }
+        });
+        shown.collect()
+    }
+
+    /// A mailbox's messages.
+    pub fn mailbox(&self, name: String) -> One<Vec<api::Message>> {
+        let (_, lost) = self.context.gauges.lost_sounds();
+        let state = self.state();
+        let key = tenant(&state).map(|tenant| (tenant, MailboxName::from(name.as_str())));
+        let key = key.filter(|key| {
+            let spec = state.mailbox_spec(key);
+            spec.is_some_and(|spec| may_hear(&state, self, &spec.owner))
+        });
+        let Some(key) = key else {
+            let site = tenant(&state).and_then(|tenant| state.site(&tenant));
+            let all = site.into_iter().flat_map(|site| &site.mailboxes.all);
+            let own = all.filter(|(_, spec)| may_hear(&state, self, &spec.owner));
+            let own: Vec<&str> = own.map(|(name, _)| name.as_str()).collect();
+            return Err(Refused::unknown("mailbox", &name, own.into_iter()));
+        };
+        let all = state.messages_in(&key);
+        let all = all.map(|row| {
+            let mut message = shown(row, has_lost_sound(row, &lost));
+            if row.from.hidden && self.scope.hides_withheld() {
+                ANONYMOUS.clone_into(&mut message.from);
+            }
+            message
+        });
+        Ok(Json(all.collect()))
+    }
+
+    /// The row of a message that the bearer may hear, or of a greeting.
+    pub fn find_voicemail(&self, id: &str) -> Result<MessageRow, Refused> {
+        let message: Option<RecordingId> = id.parse().ok();
+        let state = self.state();
+        let row = message.and_then(|message| state.message_or_greeting(message));
+        let row = row.filter(|row| {
+            let spec = state.mailbox_spec(&(row.tenant.clone(), row.mailbox.clone()));
+            spec.is_some_and(|spec| may_hear(&state, self, &spec.owner))
+        });
+        row.cloned()
+            .ok_or_else(|| Refused::not_found(format!("voicemail {id}")))
+    }
+}
+
+/// True if the bearer may hear the messages of this extension or queue.
+fn may_hear(state: &State, bearer: &Bearer, owner: &MailboxOwner) -> bool {
+    match owner {
+        _ if bearer.role == Role::Admin => true,
+        MailboxOwner::Queue(queue) => bearer.scope.sees(state, Thing::Queue(queue.as_str())),
+        MailboxOwner::Extension(extension) => {
+            let is_agent = matches!(bearer.scope, AccessScope::Agent(..));
+            is_agent
+                && bearer
+                    .scope
+                    .sees(state, Thing::Extension(extension.as_str()))
+        }
+    }
+}
+
+fn shown(row: &MessageRow, lost: bool) -> api::Message {
+    api::Message {
+        id: row.id.to_string(),
+        mailbox: row.mailbox.to_string(),
+        from: row.from.number.clone(),
+        to: row.to.clone(),
+        customer: row.customer.as_ref().map(ToString::to_string),
+        call: row.call.to_string(),
+        left_at: row.left_at.rfc3339(),
+        length_ms: row.length_ms(),
+        heard_at: row.heard_at.map(TimeMs::rfc3339),
+        lost,
+    }
+}
