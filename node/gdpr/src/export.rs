@@ -17,7 +17,8 @@ use strowger_core::acd::abandoned::UnreachedRow;
 use strowger_core::acd::callback::CallbackRow;
 use strowger_core::acd::saved_position::PlaceRow;
 use strowger_core::call::cdr::CdrRow;
-use strowger_core::conversation::{ConversationRow, read};
+use strowger_core::conversation::sms::SmsPartsRow;
+use strowger_core::conversation::{AttachmentRow, ConversationRow, read};
 use strowger_core::crm::case::case_key;
 use strowger_core::crm::history::versions;
 use strowger_core::crm::personal_data::Trace;
@@ -128,7 +129,6 @@ fn part_of(table: Table) -> Option<&'static str> {
         | Table::ClosedConversation
         | Table::ConversationMessage
         | Table::ConversationDraft
-        | Table::Attachment
         | Table::Transcript
         | Table::Review => return None,
         Table::Case => "cases",
@@ -365,12 +365,29 @@ impl<'a> Dossier<'a> {
     }
 
     fn write_attachments(&self, archive: &mut Archived) -> io::Result<()> {
+        for row in self.found_in::<SmsPartsRow>(Table::SmsParts) {
+            for (number, part) in &row.parts {
+                let name = format!(
+                    "attachments/sms-{}-part-{number}-coding-{}.bin",
+                    row.id, part.coding
+                );
+                archive.start_file(name, options())?;
+                archive.write_all(&part.data)?;
+            }
+        }
         let messages = self
             .conversations
             .iter()
             .flat_map(|row| conversations::messages(&*self.rows, row));
         let mut written = BTreeSet::new();
-        for file in messages.flat_map(|message| message.content.attachments) {
+        // Those of drafts, and uploads that were never sent, are in no message.
+        let stored = self
+            .found_in::<AttachmentRow>(Table::Attachment)
+            .map(|row| row.file);
+        for file in messages
+            .flat_map(|message| message.content.attachments)
+            .chain(stored)
+        {
             if written.insert(file.id)
                 && let Some(bytes) = read::attachment_bytes(&*self.rows, file.id)
             {
@@ -449,6 +466,13 @@ impl<'a> Dossier<'a> {
                 let versions = versions(rows, tenant, &HistoryOf::Case(case.id));
                 told["versions"] = value(&view::crm::history(&versions));
                 told
+            }
+            Table::Attachment => {
+                let row: AttachmentRow = decode_row(stored)?;
+                json!({
+                    "at": row.at.rfc3339(), "kind": "attachment", "name": row.file.name,
+                    "file": conversations::path(&row.file),
+                })
             }
             Table::Audit => {
                 let row: AuditRow = decode_row(stored)?;

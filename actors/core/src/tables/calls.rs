@@ -43,7 +43,14 @@ pub const CALL: Declaration<CallRow, CallId> = Declaration {
     level: 1,
     contents: "Live calls",
     key: Key::memory(|row: &CallRow| row.id),
-    client: Client::Own(|_, row| row.client.clone()),
+    client: Client::Own(|at, row| {
+        let dialler = row
+            .from
+            .extension
+            .as_ref()
+            .filter(|_| row.was_dialled_out());
+        row.client.clone().or_else(|| at.extension_client(dialler?))
+    }),
     subject: Subject::Derived,
     parent: None,
     retention: Retention::Until("the call ends"),

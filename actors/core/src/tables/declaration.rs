@@ -7,10 +7,11 @@ use crate::crm::keys;
 use crate::crm::ownership::Identity;
 use crate::crm::personal_data::{Trace, Traces};
 use crate::ids::{
-    CallId, CampaignName, ClientName, CustomerId, Extension, InteractionId, QueueName,
+    CallId, CampaignName, ClientName, CustomerId, Extension, InteractionId, MailboxName, QueueName,
 };
 use crate::ports::{RowsRead, Table};
-use crate::site::Site;
+use crate::security::spending::Payer;
+use crate::site::{MailboxOwner, Site};
 use crate::state::State;
 use crate::state::engine::table::StateRow;
 
@@ -201,6 +202,21 @@ impl Context<'_> {
 
     pub(super) fn extension_client(&self, extension: &Extension) -> Option<ClientName> {
         self.site.extensions.get(extension)?.client.clone()
+    }
+
+    pub(super) fn mailbox_client(&self, mailbox: &MailboxName) -> Option<ClientName> {
+        match &self.site.mailboxes.all.get(mailbox)?.owner {
+            MailboxOwner::Extension(extension) => self.extension_client(extension),
+            MailboxOwner::Queue(queue) => self.queue_client(queue),
+        }
+    }
+
+    pub(super) fn payer_client(&self, payer: &Payer) -> Option<ClientName> {
+        match payer {
+            Payer::Client(client) => Some(client.clone()),
+            Payer::Extension(extension) => self.extension_client(extension),
+            Payer::Trunk(_) => None,
+        }
     }
 
     pub(super) fn customer(&self, id: &CustomerId) -> RowRef {

@@ -255,12 +255,24 @@ fn event_client(at: &Context<'_>, row: &EventRow) -> Option<ClientName> {
         Value::Number(_) | Value::Absent => None,
     };
     let of_call = || {
-        let (table, key) = at.call(row.entity.parse().ok()?);
+        let call = row
+            .entity
+            .parse()
+            .ok()
+            .or_else(|| field("call")?.parse().ok());
+        let (table, key) = at.call(call?);
         super::declaration(table).client(at, &at.rows.get(table, &key)?)
+    };
+    let of_entity = || match row.kind.split_once('.')?.0 {
+        "mailbox" => at.mailbox_client(&row.entity.as_str().into()),
+        "extension" => at.extension_client(&row.entity.as_str().into()),
+        "limit" => at.payer_client(&row.entity.parse().ok()?),
+        _ => None,
     };
     field("client")
         .map(ClientName::from)
         .or_else(of_call)
+        .or_else(of_entity)
         .or_else(|| at.queue_client(&field("queue")?.into()))
         .or_else(|| at.campaign_client(&field("campaign")?.into()))
 }

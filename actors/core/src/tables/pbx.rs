@@ -15,7 +15,6 @@ use crate::pbx::subscription::{SubscriptionKey, SubscriptionRow};
 use crate::ports::Table;
 use crate::security::spending::{Payer, SpendingRow};
 use crate::security::usage::UsageRow;
-use crate::site::MailboxOwner;
 use crate::state::Of;
 use crate::trunk::TrunkRow;
 use crate::voicemail::mailbox::{MessageKey, MessageRow};
@@ -94,12 +93,7 @@ pub const MESSAGE: Declaration<MessageRow, MessageKey> = Declaration {
     level: 1,
     contents: "Voicemail, with the caller's number and name",
     key: Key::memory(MessageRow::key),
-    client: Client::Own(
-        |at, row| match &at.site.mailboxes.all.get(&row.mailbox)?.owner {
-            MailboxOwner::Extension(extension) => at.extension_client(extension),
-            MailboxOwner::Queue(queue) => at.queue_client(queue),
-        },
-    ),
+    client: Client::Own(|at, row| at.mailbox_client(&row.mailbox)),
     subject: Subject::Own(
         |_, row| match row.is_message() {
             true => Identity::new(&row.tenant, row.customer.as_ref()).caller(&row.from),
@@ -137,11 +131,7 @@ pub const SPENDING: Declaration<SpendingRow, Of<Payer>> = Declaration {
     level: 1,
     contents: "Spending, with the latest calls that a limit has blocked",
     key: Key::memory(|row: &SpendingRow| (row.tenant.clone(), row.payer.clone())),
-    client: Client::Own(|at, row| match &row.payer {
-        Payer::Client(client) => Some(client.clone()),
-        Payer::Extension(extension) => at.extension_client(extension),
-        Payer::Trunk(_) => None,
-    }),
+    client: Client::Own(|at, row| at.payer_client(&row.payer)),
     subject: Subject::Mentioned(Erasure::Edit(|person, row| person.in_spending(row))),
     parent: None,
     retention: Retention::Until("replaced"),
