@@ -71,7 +71,12 @@ pub fn with_scores(rows: &dyn RowsRead, mut sources: Vec<Source>, wanted: &Wante
         for source in &mut sources {
             if wanted.of == Of::Tenant
                 || source.group.parts.iter().any(|(subject, _)| {
-                    counts_for(&score, subject) && !source.hides(subject, score.at)
+                    counts_for(&score, subject)
+                        && !source.hides(subject, score.at)
+                        && !source
+                            .hidden
+                            .get(subject)
+                            .is_some_and(|hidden| hidden.hides_score(rows, &score))
                 })
             {
                 source.grades.push((score.at, score.grade));

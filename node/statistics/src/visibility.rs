@@ -2,6 +2,10 @@
 
 use std::ops::Range;
 
+use strowger_core::ports::RowsRead;
+use strowger_core::quality::Contact;
+use strowger_core::quality::score::ScoreRow;
+use strowger_core::quality::store::read_review;
 use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally};
 use strowger_core::time::TimeMs;
 
@@ -10,6 +14,8 @@ use strowger_core::time::TimeMs;
 pub struct HiddenStatistics {
     /// The other holders' periods.
     pub periods: Vec<Range<TimeMs>>,
+    /// The ids of their calls and conversations.
+    pub ids: Vec<Range<u64>>,
     /// What was counted in them.
     pub counted: Tally,
     /// The cumulative statistics after the last of them.
@@ -23,6 +29,12 @@ impl HiddenStatistics {
         self.periods
             .iter()
             .any(|period| period.start < end && quarter < period.end)
+    }
+
+    /// True if a score is for another holder's work.
+    pub fn hides_score(&self, rows: &dyn RowsRead, score: &ScoreRow) -> bool {
+        let id = scored_contact(rows, score);
+        self.ids.iter().any(|ids| ids.contains(&id))
     }
 
     /// True if a hidden period ends after `at`.
@@ -44,4 +56,12 @@ impl Visibility for Unrestricted {
     fn hidden_statistics(&self, _: &Subject) -> Option<HiddenStatistics> {
         None
     }
+}
+
+/// The id that decides whose work a score is for: its contact's or, if that is unknown, the review's.
+pub fn scored_contact(rows: &dyn RowsRead, score: &ScoreRow) -> u64 {
+    let contact = score
+        .contact
+        .or_else(|| Some(read_review(rows, score.review)?.work.contact));
+    contact.map_or(score.review.0, Contact::number)
 }

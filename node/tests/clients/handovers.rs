@@ -75,6 +75,12 @@ impl Centre {
         centre
     }
 
+    async fn get(&self, token: &str, path: &str) -> Value {
+        let (status, response, text) = self.bench.ask_as(Some(token), "GET", path, None).await;
+        assert_eq!(status, 200, "{path}: {text}");
+        response
+    }
+
     async fn post(&self, path: &str, body: Value) -> Value {
         let (status, response, text) = self.bench.ask("POST", path, Some(&body)).await;
         assert!(status < 300, "{path} {body}: {text}");
@@ -473,6 +479,33 @@ async fn a_rollback_neither_undoes_a_sip_password_reset_nor_passes_a_password_on
             .vault
             .former_credentials(&*rows, &tenant, &extension)
             .len(),
+        1
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_review_does_not_count_for_the_next_holder_of_an_agent_id() {
+    let bench = Bench::for_two(MORE, &[]).await;
+    let call = recorded_call(&bench).await;
+    let centre = Centre {
+        bench,
+        ids: Vec::new(),
+    };
+    let agent = json!({"role": "agent", "agent": "g1"});
+    let original = centre.bench.token(agent.clone()).await;
+    centre.apply("\"g1\"", "\"g2\"").await;
+    centre.apply("ring_s = 600", "ring_s = 60").await;
+    scored_review(&centre.bench, call).await;
+    let successor = centre.bench.token(agent).await;
+    assert_eq!(
+        centre.get(&successor, "/v1/quality/scores").await,
+        json!([])
+    );
+    centre
+        .post("/v1/site/rollback", json!({"version": 1}))
+        .await;
+    assert_eq!(
+        centre.get(&original, "/v1/quality/scores").await[0]["reviews"],
         1
     );
 }

@@ -22,6 +22,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ImportRow.run", 3),
     ("Person.scope", 3),
     ("MetaRow.restore_hold", 3),
+    ("ScoreRow.contact", 3),
     ("SiteRow.delegated_routes", 3),
     ("SiteRow.tenures", 3),
     ("UserRow.inviter", 3),

@@ -35,6 +35,9 @@ pub struct ScoreRow {
     pub grade: Grade,
     /// The results of the criteria that applied.
     pub criteria: BTreeMap<String, Grade>,
+    /// The reviewed call or conversation, from feature level 3. It decides which holder of a reused name gets the score.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub contact: Option<Contact>,
 }
 
 impl ScoreRow {
@@ -47,6 +50,7 @@ impl ScoreRow {
         let criteria = review.form.criteria.iter();
         Some(Self {
             review: review.id,
+            contact: Some(work.contact),
             at: review.scored_at()?,
             agent: work.agent.clone(),
             queue: work.queue.clone(),

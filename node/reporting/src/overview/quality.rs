@@ -14,7 +14,7 @@ impl Report<'_> {
         let (request, rows) = (&self.request, self.context.cluster.rows());
         let (t, client) = (translator(request.language), self.client());
         let is_selected = |score: &ScoreRow| {
-            request.scope.sees_score(score)
+            request.scope.sees_score(&*rows, score)
                 && (client.is_none() || client == score.client)
                 && request
                     .queue

@@ -145,7 +145,7 @@ stored! {
         Rule::If(|to, row| row.content.customer.iter().all(|id| to.sees(Thing::Customer(id.as_str()))));
     RecordingRow: calls::RECORDING, Rule::If(|to, row| to.scope.sees_recording(row));
     ReviewRow: calls::REVIEW, Rule::If(|to, row| to.sees_review(row));
-    ScoreRow: calls::QUALITY_SCORE, Rule::If(|to, row| to.scope.sees_score(row));
+    ScoreRow: calls::QUALITY_SCORE, Rule::If(|to, row| to.scope.sees_score(to.rows(), row));
     ShiftRow: acd::SHIFT, Rule::If(|to, row| to.sees(Thing::Agent(row.agent.as_str())));
     Task: acd::TASK, Rule::If(|to, row| to.site().is_ok_and(|site| to.scope.sees_task(&site, row)));
     TrainingRow: calls::TRAINING, Rule::If(|to, row| to.scope.sees_training(row.call, &row.training));

@@ -35,7 +35,11 @@ impl State {
         let event = self
             .edit_review(&mut row, action)
             .map_err(Refusal::Conflict)?;
-        match ScoreRow::of(&row) {
+        let score = ScoreRow::of(&row).map(|score| ScoreRow {
+            contact: score.contact.filter(|_| self.has_level(3)),
+            ..score
+        });
+        match score {
             Some(score) if deletes => self.writer(rows).delete(Table::QualityScore, &score.key()),
             Some(score) => self
                 .writer(rows)

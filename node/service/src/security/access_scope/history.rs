@@ -306,6 +306,7 @@ impl Visibility for AccessScope {
             if start != end {
                 let hidden = hidden.get_or_insert_default();
                 hidden.periods.push(term.date_range(&history.reversals));
+                hidden.ids.push(term.from.first_id..next.from.first_id);
                 hidden.baseline.clone_from(&end);
                 end.subtract(&start);
                 hidden.counted.add(&end);

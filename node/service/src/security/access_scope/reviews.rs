@@ -1,10 +1,12 @@
 //! Which quality reviews and scores a token sees.
 
 use strowger_core::ids::{ClientName, QueueName};
+use strowger_core::ports::RowsRead;
 use strowger_core::quality::review::Work;
 use strowger_core::quality::score::ScoreRow;
 use strowger_core::quality::{ReviewRow, ReviewState};
 use strowger_core::security::access::Role;
+use strowger_statistics::visibility::scored_contact;
 
 use super::AccessScope;
 use crate::security::principal::Bearer;
@@ -40,15 +42,26 @@ impl AccessScope {
     }
 
     /// True if a score counts in this scope's statistics.
-    pub fn sees_score(&self, score: &ScoreRow) -> bool {
-        let (id, client) = (score.review.0, score.client.as_ref());
+    pub fn sees_score(&self, rows: &dyn RowsRead, score: &ScoreRow) -> bool {
+        // The first check saves reading the reviews of other scopes.
+        let may_see = match self {
+            Self::Everything => return true,
+            Self::Queues(..) => score.queue.iter().any(|queue| self.has_queue(queue)),
+            Self::Client(part) => score.client.as_ref() == Some(&part.name),
+            Self::Agent(own, _) => score.agent == *own,
+        };
+        may_see && self.sees_score_at(scored_contact(rows, score), score)
+    }
+
+    fn sees_score_at(&self, id: u64, score: &ScoreRow) -> bool {
+        let client = score.client.as_ref();
         match self {
             Self::Everything => true,
             Self::Queues(..) => score.queue.iter().any(|queue| self.had_queue(queue, id)),
             Self::Client(part) => part.had(id, client, std::iter::empty()),
             Self::Agent(own, _) => {
                 score.agent == *own
-                    && self.sees_own_row(id, client, |scope| scope.sees_score(score))
+                    && self.sees_own_row(id, client, |scope| scope.sees_score_at(id, score))
             }
         }
     }
