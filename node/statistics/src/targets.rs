@@ -14,6 +14,7 @@ use strowger_core::targets::metric::{Measurement, Metric, Sample};
 use strowger_core::targets::{Goal, TargetCheck};
 use strowger_core::time::TimeMs;
 
+use crate::visibility::{HiddenStatistics, Visibility};
 use crate::{By, Of, limits, period_of, scan, subjects, written, zone_of};
 
 type Span = (TimeMs, TimeMs);
@@ -38,6 +39,7 @@ pub struct Meter {
     now: TimeMs,
     /// Including removed queues.
     queues: Vec<QueueName>,
+    hidden: BTreeMap<QueueName, HiddenStatistics>,
     days: BTreeMap<(QueueName, TimeMs), Tally>,
 }
 
@@ -53,8 +55,20 @@ impl Meter {
             queues: queues
                 .map(|(_, name)| QueueName::from(name.as_str()))
                 .collect(),
+            hidden: BTreeMap::new(),
             days: BTreeMap::new(),
         })
+    }
+
+    /// Leaves out the other holders of queue names that are hidden from a reader.
+    #[must_use]
+    pub fn restricted(mut self, reader: &dyn Visibility) -> Self {
+        for queue in &self.queues {
+            let hidden = reader.hidden_statistics(&Subject::Queue(queue.clone()));
+            self.hidden
+                .extend(hidden.map(|hidden| (queue.clone(), hidden)));
+        }
+        self
     }
 
     /// The result for each day of a period that has begun, oldest first.
@@ -76,7 +90,9 @@ impl Meter {
             let day = period_of(from.before(1), By::Day, &self.zone);
             for queue in self.queues.iter().filter(|queue| goal.covers(Some(queue))) {
                 let cached = self.days.entry((queue.clone(), day.0));
-                let own = cached.or_insert_with(|| read_day(rows, &self.site, queue, day));
+                let own = cached.or_insert_with(|| {
+                    read_day(rows, &self.site, queue, day, self.hidden.get(queue))
+                });
                 // Callers who are still waiting have missed nothing yet.
                 let offered = if day.1 > self.now {
                     own.left()
@@ -92,7 +108,7 @@ impl Meter {
             from = day.0;
         }
         let (measured, misses) = match goal.metric {
-            Metric::Quality => quality(rows, goal, (from, to)),
+            Metric::Quality => quality(rows, goal, (from, to), &self.hidden),
             metric => (metric.measure(sample), sample.misses),
         };
         let day = written(at, &self.zone, "%Y-%m-%d");
@@ -109,7 +125,13 @@ impl Meter {
     }
 }
 
-fn read_day(rows: &dyn RowsRead, site: &Site, queue: &QueueName, day: Span) -> Tally {
+fn read_day(
+    rows: &dyn RowsRead,
+    site: &Site,
+    queue: &QueueName,
+    day: Span,
+    hidden: Option<&HiddenStatistics>,
+) -> Tally {
     let (mut sum, mut left) = (Tally::default(), limits::QUARTERS_READ_MAX);
     let of = (
         Table::Interval,
@@ -117,13 +139,25 @@ fn read_day(rows: &dyn RowsRead, site: &Site, queue: &QueueName, day: Span) -> T
         &Subject::Queue(queue.clone()),
     );
     // One day cannot reach the limit.
-    let _ = scan(rows, of, day, &mut left, |_, tally: Tally| sum.add(&tally));
+    let _ = scan(rows, of, day, &mut left, |quarter, tally: Tally| {
+        if !hidden.is_some_and(|hidden| hidden.hides_quarter(quarter)) {
+            sum.add(&tally);
+        }
+    });
     sum
 }
 
-fn quality(rows: &dyn RowsRead, goal: &Goal, (from, to): Span) -> (Measurement, u64) {
+fn quality(
+    rows: &dyn RowsRead,
+    goal: &Goal,
+    (from, to): Span,
+    hidden: &BTreeMap<QueueName, HiddenStatistics>,
+) -> (Measurement, u64) {
     let mut misses = 0;
-    let own = scores(rows, from, to).filter(|row| goal.covers(row.queue.as_ref()));
+    let own = scores(rows, from, to).filter(|row| {
+        let hidden = row.queue.as_ref().and_then(|queue| hidden.get(queue));
+        goal.covers(row.queue.as_ref()) && !hidden.is_some_and(|one| one.hides_score(rows, row))
+    });
     let sum: ScoreSum = own
         .inspect(|row| misses += u64::from(row.grade.permille < goal.permille))
         .collect();

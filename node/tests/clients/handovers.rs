@@ -509,3 +509,27 @@ async fn a_late_review_does_not_count_for_the_next_holder_of_an_agent_id() {
         1
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn targets_hide_the_previous_holder_of_a_queue_name() {
+    let centre = Centre::new().await;
+    centre.apply("zeta-sales", "interim").await;
+    let metrics = ["abandonment", "quality"];
+    let targets = metrics.map(|name| {
+        format!(
+            "[[target]]\nname = '{name}'\nmetric = '{name}'\npercent = 8\n\
+             owner = 'Sales'\nqueues = ['zeta-sales']\n"
+        )
+    });
+    centre
+        .apply("[[hours]]", &(targets.concat() + "[[hours]]"))
+        .await;
+    let successor = centre.supervisor(json!({"queues": ["zeta-sales"]})).await;
+    for name in metrics {
+        for (token, has_sample) in [(&centre.bench.token, true), (&successor, false)] {
+            let days = centre.get(token, &format!("/v1/targets/{name}/days")).await;
+            let mut days = days.as_array().expect("a list").iter();
+            assert_eq!(days.any(|day| day["sample"] != 0), has_sample, "{name}");
+        }
+    }
+}

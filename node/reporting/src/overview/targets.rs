@@ -10,7 +10,8 @@ use crate::format::{duration, percent, translator};
 
 impl Report<'_> {
     pub(super) fn target_section(&self) -> Option<Section> {
-        let mut meter = Meter::new(&self.context.state.read(), self.now)?;
+        let mut meter =
+            Meter::new(&self.context.state.read(), self.now)?.restricted(&self.request.scope);
         let (rows, period) = (self.context.cluster.rows(), self.request.period);
         let (mut summary, mut breaches) = (Vec::new(), Vec::new());
         for (name, spec) in self

@@ -118,10 +118,7 @@ resident! {
     CanaryRow: |_row, to, _| to.scope.is_everything();
     ConversationRow: |row, to, _| to.scope.sees_conversation(row);
     OutageRow: |row, to, _| to.scope.sees_outage(row);
-    TargetRow: |row, to, state| {
-        let spec = state.site(&row.tenant).and_then(|site| site.targets.get(&row.name));
-        spec.is_some_and(|spec| to.scope.sees_target(spec))
-    };
+    TargetRow: |row, to, state| to.scope.sees_target_check(state, row);
     TokenRow: |row, to, _| to.role == Role::Admin
         || to.scope.is_client_admin() && to.scope.client() == row.spec.client.as_ref();
     UnreachedRow: |row, to, _| to.scope.sees_unreached(row);

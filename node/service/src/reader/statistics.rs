@@ -123,10 +123,11 @@ impl Reader {
             self.scope.sees_target(spec) && only.is_none_or(|only| only == *name)
         });
         let list = selected.map(|(name, spec)| {
+            let row = self.get(&(site.tenant.clone(), name.clone()));
             let today = meter.window(self.rows(), &spec.goal, now, 1);
             api::KpiTarget {
                 today_permille: today.check.measured.permille,
-                ..targets::target(&self.state(), &site.tenant, name, spec)
+                ..targets::target(name, spec, row.as_ref())
             }
         });
         list.collect()
@@ -158,6 +159,6 @@ impl Reader {
 
     fn meter(&self) -> Option<Meter> {
         let now = self.now();
-        Meter::new(&self.state(), now)
+        Meter::new(&self.state(), now).map(|meter| meter.restricted(&self.scope))
     }
 }

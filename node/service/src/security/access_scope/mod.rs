@@ -278,13 +278,10 @@ impl AccessScope {
                 let mut accounts = state.sites.values().flat_map(|row| &row.site.accounts);
                 accounts.any(|(id, spec)| id.as_str() == about && self.has_queue(&spec.queue))
             }
-            code::TARGET_BREACHED => {
-                let mut targets = state
-                    .sites
-                    .values()
-                    .filter_map(|row| row.site.targets.get(about));
-                targets.any(|spec| self.sees_target(spec))
-            }
+            code::TARGET_BREACHED => state
+                .targets
+                .values()
+                .any(|row| row.name == about && self.sees_target_check(state, row)),
             code::VIP_WAITS => self.sees(state, Thing::Call(about)),
             code::OUTAGE_MODE => state
                 .outages

@@ -1,16 +1,17 @@
 //! Targets and canaries in the API, the alarms, `why` and `route test`.
 
 use strowger_api as api;
-use strowger_core::ids::TenantId;
 use strowger_core::pbx::dial_plan::Destination;
 use strowger_core::site::Site;
 use strowger_core::state::State;
+use strowger_core::statistics::tally::Subject;
 use strowger_core::targets::canary::{CanaryMark, CanaryRow};
 use strowger_core::targets::metric::Measurement;
 use strowger_core::targets::{Goal, TargetRow, TargetSpec};
 use strowger_core::time::TimeMs;
 use strowger_platform::fault::code;
 use strowger_statistics::targets::Measured;
+use strowger_statistics::visibility::Visibility;
 
 use super::operations::alarms::Finding;
 use crate::security::access_scope::AccessScope;
@@ -23,6 +24,17 @@ impl AccessScope {
             Self::Queues(own, _) => !spec.goal.queues.is_empty() && spec.goal.queues.is_subset(own),
             Self::Client(_) | Self::Agent(..) => false,
         }
+    }
+
+    /// True if a target's committed check is visible. It covers every holder of its queues' names.
+    pub fn sees_target_check(&self, state: &State, row: &TargetRow) -> bool {
+        let site = state.site(&row.tenant);
+        site.and_then(|site| site.targets.get(&row.name))
+            .is_some_and(|spec| {
+                let queues = spec.goal.queues.iter().cloned().map(Subject::Queue);
+                let mut hidden = queues.filter_map(|queue| self.hidden_statistics(&queue));
+                self.sees_target(spec) && !hidden.any(|one| one.reaches_past(row.check.from))
+            })
     }
 }
 
@@ -37,11 +49,8 @@ fn verdict(goal: &Goal, measured: Option<Measurement>) -> String {
 }
 
 /// A target with its committed status, but without today's value.
-pub fn target(state: &State, tenant: &TenantId, name: &str, spec: &TargetSpec) -> api::KpiTarget {
-    let (goal, row) = (
-        &spec.goal,
-        state.targets.get(&(tenant.clone(), name.to_owned())),
-    );
+pub fn target(name: &str, spec: &TargetSpec, row: Option<&TargetRow>) -> api::KpiTarget {
+    let goal = &spec.goal;
     let measured = row.map(|row| row.check.measured);
     api::KpiTarget {
         name: name.to_owned(),
