@@ -328,7 +328,7 @@ async fn batch(
         let event = decode_row::<EventRow>(&value);
         let event = event
             .filter(|row| watch.is_everything() || sees(context, &*rows, watch, &key, row))
-            .map(|row| match watch.scope().client() {
+            .map(|row| match watch.scope().employer() {
                 Some(_) => watch.without_foreign_author(&context.state.read(), row),
                 None => row,
             })

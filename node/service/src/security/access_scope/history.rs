@@ -272,6 +272,11 @@ impl AccessScope {
         all.filter(is_visible).take(limits::DESK_LEADS).collect()
     }
 
+    /// The client that the login belongs to, in any role.
+    pub fn employer(&self) -> Option<&ClientName> {
+        self.client().or_else(|| self.history()?.employer.as_ref())
+    }
+
     /// False if the scope is an agent login of another client.
     pub(super) fn may_work_for(&self, client: Option<&ClientName>) -> bool {
         let employer = self.history().and_then(|history| history.employer.as_ref());

@@ -585,7 +585,7 @@ impl Watch {
     /// Removes an author who belongs to another client. Any command can trigger due work, such as an offer, for
     /// every client.
     pub fn without_foreign_author(&self, state: &State, mut event: EventRow) -> EventRow {
-        let Some(client) = self.scope.client() else {
+        let Some(client) = self.scope.employer() else {
             return event;
         };
         let is_foreign = |author: &Value| {
