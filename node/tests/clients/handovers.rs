@@ -533,3 +533,24 @@ async fn targets_hide_the_previous_holder_of_a_queue_name() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_clients_agent_cannot_hand_a_case_to_another_client() {
+    let centre = Centre::new().await;
+    let login = json!({"role": "agent", "agent": "g1", "client": "zeta"});
+    let agent = centre.bench.token(login).await;
+    for (client, owner, status) in [
+        ("zeta", "queue:main", 403),
+        ("acme", "agent:g1", 403),
+        ("zeta", "agent:zorro", 200),
+        ("zeta", "queue:zeta-sales", 200),
+    ] {
+        let case =
+            json!({"kind": "complaint", "subject": "late", "client": client, "owner": owner});
+        assert_eq!(
+            centre.try_post(&agent, "/v1/cases", case).await.0,
+            status,
+            "{client} {owner}"
+        );
+    }
+}

@@ -12,6 +12,7 @@ mod desktop;
 mod extract;
 mod outbound;
 mod quality;
+mod recipients;
 mod recording;
 mod rows;
 mod rules;

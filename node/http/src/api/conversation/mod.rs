@@ -12,6 +12,7 @@ use axum::extract::Path;
 use strowger_api as api;
 use strowger_core::conversation::{ConversationAction as Action, ConversationRow};
 use strowger_core::crm::Case;
+use strowger_core::crm::case::CaseOwner;
 use strowger_service::crm::customers::filled;
 use strowger_service::error::{Body, Refused};
 use strowger_service::reader::Reader;
@@ -75,6 +76,9 @@ pub async fn command(
             };
             if reader.scope.is_clients() {
                 reader.permit_things(std::iter::once((kind, name.as_str())))?;
+            }
+            if let Some(owner) = CaseOwner::read(&format!("{kind}:{name}")) {
+                reader.permit_owner(&owner)?;
             }
             ("transfer", action)
         }

@@ -411,8 +411,12 @@ fn call_of(text: Option<String>) -> Result<Option<CallId>, String> {
 /// Refuses somebody who would name a customer or a call that the own token does not show: the case would tell more of
 /// them.
 fn permit(reader: &Reader, wish: &api::CaseWish) -> Result<(), Refused> {
-    if let Some(call) = call_of(wish.call.clone()).map_err(bad)? {
+    let call = call_of(wish.call.clone()).map_err(bad)?;
+    if let Some(call) = call {
         reader.permit_talk(call)?;
+    }
+    if let Some(client) = filled(wish.client.clone()) {
+        reader.permit_client(&client.into(), call)?;
     }
     let Some(customer) = filled(wish.customer.clone()) else {
         return Ok(());
@@ -434,6 +438,14 @@ pub(crate) async fn change(
     let note = wish.note.take().map(|note| notes::cleaned(&note));
     wish.note = note.transpose()?;
     let desk = Desk::of(reader)?;
+    let owner = wish
+        .owner
+        .as_ref()
+        .and_then(|text| owner_named(&desk.site, text.trim()).ok());
+    let current = before.as_ref().and_then(|case| case.content.owner.as_ref());
+    if let Some(owner) = owner.filter(|owner| Some(owner) != current) {
+        reader.permit_owner(&owner)?;
+    }
     let change = reader.blocking(move |reader| match &before {
         Some(before) => desk.edit(reader, before, wish).map(CaseChange::Edit),
         None => desk.open(reader, wish).map(CaseChange::Open),

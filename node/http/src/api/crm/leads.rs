@@ -8,6 +8,7 @@ use axum::extract::Query;
 use jiff::tz::TimeZone;
 use strowger_api as api;
 use strowger_api::ops::ProductQuery;
+use strowger_core::crm::case::CaseOwner;
 use strowger_core::crm::lead::{self, ASKED, NEXT, OWNER, TalkLead};
 use strowger_core::ids::{CallId, RecordId, TenantId};
 use strowger_core::limits::DAY_MS;
@@ -101,6 +102,9 @@ pub(crate) async fn write(
         )
     });
     let fields = kept.await?.map_err(bad)?;
+    if let Some(owner) = fields.get(OWNER) {
+        reader.permit_owner(&CaseOwner::Agent(owner.as_str().into()))?;
+    }
     let lead = TalkLead {
         call,
         agent: own_agent(),

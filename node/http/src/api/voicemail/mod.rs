@@ -84,6 +84,7 @@ pub async fn forward(
 ) -> Result<Json<serde_json::Value>, Refused> {
     let row = reader.find_voicemail(&id)?;
     let to = MailboxName::from(wish.to);
+    reader.permit_mailbox(&to)?;
     change(&reader, row, MessageChange::PassOn(to)).await
 }
 

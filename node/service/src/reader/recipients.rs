@@ -1,0 +1,87 @@
+//! Whom a client's login may hand work to: anybody but those who work only for other clients.
+
+use strowger_core::crm::case::CaseOwner;
+use strowger_core::ids::{CallId, ClientName, MailboxName};
+use strowger_core::site::{AgentSpec, MailboxOwner, Site};
+
+use super::Reader;
+use crate::clients::visible_clients;
+use crate::error::Refused;
+
+impl Reader {
+    /// Refuses another client's agent, team or queue as the owner of a case, lead or conversation.
+    pub fn permit_owner(&self, owner: &CaseOwner) -> Result<(), Refused> {
+        let site = self.site()?;
+        let clients = match owner {
+            CaseOwner::Queue(queue) => Vec::from_iter(site.client_of_queue(queue)),
+            CaseOwner::Agent(id) => served(&site, site.agents.get(id)),
+            CaseOwner::Team(team) => served(
+                &site,
+                site.agents
+                    .values()
+                    .filter(|one| one.team.as_ref() == Some(team)),
+            ),
+        };
+        self.permit_recipient(&clients, &owner.to_string())
+    }
+
+    /// Refuses a scoped principal's case for a client other than that of its call, or of the current work.
+    pub fn permit_client(&self, client: &ClientName, call: Option<CallId>) -> Result<(), Refused> {
+        if self.scope.is_everything() {
+            return Ok(());
+        }
+        let (site, talk) = (self.site()?, call.map(|id| self.talk(id)).transpose()?);
+        let mut clients = visible_clients(&self.state(), &site, &self.scope);
+        clients.extend(
+            self.inbox_customers()
+                .into_iter()
+                .filter_map(|(_, client)| client),
+        );
+        let of_call = talk.and_then(|talk| talk.client);
+        let name = format!("client {:.40}", client.as_str());
+        if of_call.map_or(!clients.contains(client), |own| own != *client) {
+            return Err(self.forbid(&format!("has no access to {name}")));
+        }
+        self.permit_recipient(&[client], &name)
+    }
+
+    /// Refuses another client's mailbox as the target of a forward.
+    pub fn permit_mailbox(&self, name: &MailboxName) -> Result<(), Refused> {
+        let site = self.site()?;
+        let clients = match site.mailboxes.all.get(name).map(|spec| &spec.owner) {
+            None => Vec::new(),
+            Some(MailboxOwner::Queue(queue)) => Vec::from_iter(site.client_of_queue(queue)),
+            Some(MailboxOwner::Extension(number)) => {
+                let owner = site
+                    .extensions
+                    .get(number)
+                    .and_then(|one| one.client.as_ref());
+                let agents = site
+                    .agents
+                    .values()
+                    .filter(|one| one.extension.as_ref() == Some(number));
+                owner.map_or_else(|| served(&site, agents), |client| vec![client])
+            }
+        };
+        self.permit_recipient(&clients, &format!("mailbox {name}"))
+    }
+
+    fn permit_recipient(&self, clients: &[&ClientName], name: &str) -> Result<(), Refused> {
+        match self.scope.employer() {
+            Some(own) if !clients.is_empty() && !clients.contains(&own) => {
+                Err(self.forbid(&format!("has no access to {name}")))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn served<'s>(
+    site: &'s Site,
+    agents: impl IntoIterator<Item = &'s AgentSpec>,
+) -> Vec<&'s ClientName> {
+    let queues = agents.into_iter().flat_map(|agent| &agent.queues);
+    queues
+        .filter_map(|queue| site.client_of_queue(queue))
+        .collect()
+}
