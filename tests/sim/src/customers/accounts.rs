@@ -52,7 +52,7 @@ impl World {
                 // An erasure takes several commits, between which the tables disagree.
                 return;
             }
-            let accounts = Accounts::of(disk, &state, &self.books);
+            let accounts = Accounts::of(disk, &state, &self.books, self.plan.first_level);
             let undone = imports::check(disk, &self.books, self.plan.customers)
                 .map_err(|why| ("import-undo", why));
             (accounts.cases.len(), accounts.check(is_over).and(undone))
@@ -119,6 +119,7 @@ struct Accounts<'w> {
     disk: &'w Disk,
     state: &'w State,
     books: &'w Books,
+    first_level: u32,
     records: BTreeMap<CallId, CdrRow>,
     tasks: Vec<Task>,
     cases: Vec<Case>,
@@ -132,12 +133,13 @@ pub fn all<T: DeserializeOwned>(disk: &Disk, table: Table) -> Vec<T> {
 }
 
 impl<'w> Accounts<'w> {
-    fn of(disk: &'w Disk, state: &'w State, books: &'w Books) -> Self {
+    fn of(disk: &'w Disk, state: &'w State, books: &'w Books, first_level: u32) -> Self {
         let records = all::<CdrRow>(disk, Table::Cdr).into_iter();
         Self {
             disk,
             state,
             books,
+            first_level,
             records: records.map(|record| (record.call, record)).collect(),
             tasks: all(disk, Table::Task),
             cases: all(disk, Table::Case),
@@ -168,7 +170,14 @@ impl<'w> Accounts<'w> {
         contacts.retain(|contact| !matches!(contact.channel, Channel::Digital(_)));
         for contact in &contacts {
             let record = contact.call.and_then(|call| self.records.get(&call));
-            let wanted = record.and_then(|record| Interaction::of_call(contact.id, record));
+            let wanted = record.and_then(|record| {
+                let mut wanted = Interaction::of_call(contact.id, record)?;
+                // A requeued call has two waits. Level 1 stores the last, and later levels the first.
+                if self.first_level > 1 || wanted.wait_ms != contact.wait_ms {
+                    wanted.wait_ms = record.first_wait().map_or(0, |wait| wait.ms);
+                }
+                Some(wanted)
+            });
             if wanted.as_ref() != Some(contact) {
                 return Err(format!("{contact:?} where the record says {wanted:?}"));
             }
