@@ -554,3 +554,20 @@ async fn a_clients_agent_cannot_hand_a_case_to_another_client() {
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wallboard_does_not_show_the_text_of_a_help_request() {
+    let centre = Centre::new().await;
+    let help = json!({"id": "help", "type": "help", "agent": "g1", "text": "Ann Orrin is upset"});
+    centre.post("/v1/commands", help).await;
+    let reader = centre.bench.token(json!({"role": "reader"})).await;
+    for path in ["/v1/alarms", "/v1/overview", "/v1/board"] {
+        for (token, has_text) in [(&centre.bench.token, true), (&reader, false)] {
+            let text = centre.get(token, path).await.to_string();
+            assert!(text.contains("requests help"), "{path}: {text}");
+            assert_eq!(text.contains("Orrin"), has_text, "{path}: {text}");
+        }
+    }
+    let agents = centre.get(&reader, "/v1/agents").await.to_string();
+    assert!(!agents.contains("Orrin"), "{agents}");
+}

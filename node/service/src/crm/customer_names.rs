@@ -16,7 +16,7 @@ use strowger_platform::fault::code;
 use crate::NodeContext;
 use crate::error::Refused;
 use crate::security::principal::Bearer;
-use crate::view::operations::alarms::VIP;
+use crate::view::operations::alarms::{VIP, strip_help_text};
 
 /// The name and tier of a customer.
 struct Known {
@@ -143,11 +143,15 @@ pub async fn name_calls(context: &NodeContext, calls: &mut [api::Call]) -> Resul
     Ok(())
 }
 
-/// Says in the alarms about customers with priority who that is.
+/// Names the callers in VIP alarms, and masks help requests.
 ///
 /// # Errors
 /// As [`People::read`].
 pub async fn name_alarms(context: &NodeContext, alarms: &mut [api::Alarm]) -> Result<(), Refused> {
+    if Bearer::present()?.hides_customers() {
+        let help = alarms.iter_mut().filter(|one| one.code == code::AGENT_HELP);
+        help.for_each(|one| strip_help_text(&mut one.what));
+    }
     let is_meant = |alarm: &api::Alarm| alarm.code == code::VIP_WAITS;
     if !alarms.iter().any(is_meant) {
         return Ok(());

@@ -173,6 +173,11 @@ impl Reader {
             let told = (call.from.as_str(), call.name.take());
             (call.name, _) = people.named(call.customer.as_ref(), told);
         }
+        for agent in &mut board.notices {
+            agent
+                .reason
+                .take_if(|_| agent.why == "help" && self.hides_customers());
+        }
         name_alarms(&self.context, &mut board.alarms).await?;
         let board = serde_json::to_vec(&board).map_err(|error| defect(&error))?;
         Ok(board.into())

@@ -99,6 +99,11 @@ impl Bearer {
         Some(agent.clone())
     }
 
+    /// True if events about customers, and free text that may name one, are hidden.
+    pub fn hides_customers(&self) -> bool {
+        self.role == Role::Reader || self.mask.hides_names()
+    }
+
     /// The role as users see it.
     pub fn role_name(&self) -> &'static str {
         let role = if self.scope.is_client_admin() {

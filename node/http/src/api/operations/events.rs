@@ -205,9 +205,8 @@ async fn stream(
     start: Start,
     bearer: Bearer,
 ) -> End {
+    let no_customers = bearer.hides_customers();
     let (author, mut mask) = (bearer.author, bearer.mask);
-    // A reader of lists learns no more of customers than lists of calls show.
-    let no_customers = bearer.role == Role::Reader || mask.hides_names();
     let mut watch = Watch::new(bearer.scope, bearer.name, no_customers);
     watch.exclude_namesakes(&context.state.read(), author);
     context.desktop_seen(watch.scope());

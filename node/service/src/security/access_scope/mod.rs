@@ -33,7 +33,7 @@ use strowger_platform::fault::code;
 use strowger_statistics::Of;
 
 use crate::limits;
-use crate::view::operations::alarms::Finding;
+use crate::view::operations::alarms::{Finding, strip_help_text};
 
 pub use self::cases::{CaseSight, customer_at_hand};
 pub use self::conversations::customers_in_inbox;
@@ -627,6 +627,13 @@ impl Watch {
         let is_hidden = self.no_customers && !matches!(self.scope, AccessScope::Agent(..));
         if is_hidden && event.kind.starts_with("agent.") {
             event.fields.retain(|(name, _)| name != "text");
+        }
+        if is_hidden && text_field(&event, "code") == Some(code::AGENT_HELP) {
+            for (_, value) in &mut event.fields {
+                if let Value::Text(text) = value {
+                    strip_help_text(text);
+                }
+            }
         }
         event
     }

@@ -549,6 +549,13 @@ fn workplaces(state: &State, called: &Called<'_>, found: &mut Vec<Finding>) {
     }
 }
 
+/// Removes the agent's own words, which may name a customer, from the text of a help alarm.
+pub fn strip_help_text(what: &mut String) {
+    let start = what.find(" requests help");
+    let end = start.and_then(|at| Some(at + what[at..].find(": ")?));
+    what.truncate(end.unwrap_or(what.len()));
+}
+
 /// The place of an alarm among the others: what hurts callers most comes first.
 fn rank(alarm: &str, severity: Severity) -> u8 {
     match (alarm, severity) {
