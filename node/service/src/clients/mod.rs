@@ -103,14 +103,6 @@ pub fn is_suspended(state: &State, access: &TokenSpec) -> bool {
 }
 
 impl NodeContext {
-    /// The client that a token or user belongs to, in any role.
-    pub fn client_of_bearer(&self, bearer: &Bearer) -> Option<ClientName> {
-        let Author::Token(id) = bearer.author else {
-            return None;
-        };
-        self.state.read().tokens.get(&id)?.spec.client.clone()
-    }
-
     /// Resolves a request's `client` parameter, which defaults to the client of a client-scoped token.
     ///
     /// # Errors

@@ -14,10 +14,10 @@ use strowger_platform::fault::{Fault, code};
 use strowger_platform::turn::ice_server;
 use strowger_platform::webrtc_login::{LASTS_MS, PageLogin};
 
+use crate::NodeContext;
 use crate::error::Refused;
 use crate::reader::Reader;
 use crate::security::access_scope::AccessScope;
-use crate::{NodeContext, tenant};
 
 /// The ports for SIP over WebSocket on every service address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,11 +163,8 @@ pub async fn begin(
         ));
     };
     let login = PageLogin::new(token, context.now());
-    let found = {
-        let state = context.state.read();
-        let site = tenant(&state).and_then(|tenant| state.site(&tenant).cloned());
-        site.and_then(|site| Some((login.line(&state, &site)?, site)))
-    };
+    let site = context.site().ok();
+    let found = site.and_then(|site| Some((login.line(&context.state.read(), &site)?, site)));
     let Some((extension, site)) = found else {
         let what = "the agent has no extension that accepts registrations";
         let next = "assign the agent an extension that is not a static device (no `contact` in the site file)";

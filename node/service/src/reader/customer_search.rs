@@ -104,7 +104,7 @@ impl SearchScope {
     /// `None` for an agent who is signed out.
     fn of(reader: &Reader) -> Option<Self> {
         let (site, id) = (reader.site().ok()?, &reader.agent()?);
-        let employer = reader.context.client_of_bearer(reader);
+        let employer = reader.scope.employer().cloned();
         let state = reader.state();
         let agent = state.agents.get(&(site.tenant.clone(), id.clone()))?;
         if let Some(call) = state.call_at(agent) {

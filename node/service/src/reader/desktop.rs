@@ -73,9 +73,9 @@ impl Reader {
     pub fn directory(&self, text: &str) -> Result<api::DeskDirectory, Refused> {
         let agent = self.require_agent()?;
         let site = self.site()?;
-        let client = self.context.client_of_bearer(self);
+        let client = self.scope.employer();
         let state = self.state();
-        Ok(search(&state, &site, (&agent, client.as_ref()), text))
+        Ok(search(&state, &site, (&agent, client), text))
     }
 
     /// A page of the agent's own calls. Blocks.

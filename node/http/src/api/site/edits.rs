@@ -14,6 +14,7 @@ use strowger_platform::fault::{Fault, code};
 use strowger_service::NodeContext;
 use strowger_service::commit::defect;
 use strowger_service::error::{Body, Refused};
+use strowger_service::named::One;
 use strowger_service::reader::Bypass;
 use strowger_service::security::access_scope::AccessScope;
 use strowger_service::security::principal::Bearer;
@@ -27,8 +28,6 @@ use super::versions::{self, Submission};
 use crate::api::ivr::tts::site_voice;
 use crate::limits;
 
-type Answer<T> = Result<Json<T>, Refused>;
-
 const FILE: &str = "site.toml";
 
 /// Serialises this node's edits: each holds the site's files in memory, and only one per version can succeed.
@@ -37,14 +36,14 @@ static EDITING: Mutex<()> = Mutex::const_new(());
 pub async fn list_objects(
     Bypass(context): Bypass,
     Path(section): Path<String>,
-) -> Answer<api::SiteObjects> {
+) -> One<api::SiteObjects> {
     list(&context, section, None).await
 }
 
 pub async fn show_object(
     Bypass(context): Bypass,
     Path((section, name)): Path<(String, String)>,
-) -> Answer<api::SiteObjects> {
+) -> One<api::SiteObjects> {
     list(&context, section, Some(name)).await
 }
 
@@ -53,7 +52,7 @@ pub async fn create_object(
     Path(section): Path<String>,
     Query(options): Query<EditOptions>,
     Body(object): Body<api::SiteObject>,
-) -> Answer<api::SiteChange> {
+) -> One<api::SiteChange> {
     edit_site(
         context,
         edit_request(
@@ -71,7 +70,7 @@ pub async fn update_object(
     Path((section, name)): Path<(String, String)>,
     Query(options): Query<EditOptions>,
     Body(values): Body<Values>,
-) -> Answer<api::SiteChange> {
+) -> One<api::SiteChange> {
     edit_site(
         context,
         edit_request(options, EditOp::Update, (section, name), values),
@@ -83,7 +82,7 @@ pub async fn delete_object(
     context: Bypass,
     Path((section, name)): Path<(String, String)>,
     Query(options): Query<EditOptions>,
-) -> Answer<api::SiteChange> {
+) -> One<api::SiteChange> {
     edit_site(
         context,
         edit_request(options, EditOp::Delete, (section, name), Values::new()),
@@ -113,7 +112,7 @@ fn edit_request(
 pub async fn edit_site(
     Bypass(context): Bypass,
     Body(request): Body<api::SiteEdits>,
-) -> Answer<api::SiteChange> {
+) -> One<api::SiteChange> {
     let (count, bytes) = (limits::SITE_EDITS_MAX, limits::SITE_EDITS_BYTES_MAX);
     let size = serde_json::to_vec(&request.edits).map_or(0, |json| json.len());
     if !(1..=count).contains(&request.edits.len()) || size > bytes {
@@ -153,7 +152,7 @@ async fn attempt(
     context: &Arc<NodeContext>,
     row: &SiteRow,
     request: &api::SiteEdits,
-) -> Answer<api::SiteChange> {
+) -> One<api::SiteChange> {
     let editor = editor(context)?;
     let is_client = editor.client.is_some();
     let mut draft = open(context, &row.site, &row.text).await?;
@@ -269,7 +268,7 @@ fn explain(mut fault: Fault, text: &str, is_client: bool) -> Fault {
 }
 
 /// Withholds what concerns the rest of the site from a supervisor.
-pub(crate) fn redact(mut change: api::SiteChange, before: &Site) -> Answer<api::SiteChange> {
+pub(crate) fn redact(mut change: api::SiteChange, before: &Site) -> One<api::SiteChange> {
     let bearer = Bearer::present()?;
     if bearer.role != Role::Admin {
         change.generated.retain(|secret| {
@@ -308,7 +307,7 @@ async fn list(
     context: &NodeContext,
     section: String,
     name: Option<String>,
-) -> Answer<api::SiteObjects> {
+) -> One<api::SiteObjects> {
     let (row, editor) = (context.site_row()?, editor(context)?);
     let draft = open(context, &row.site, &row.text).await?;
     blocking(context, move || {

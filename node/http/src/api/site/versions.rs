@@ -23,6 +23,7 @@ use strowger_platform::fault::{Fault, code};
 use strowger_platform::secrets::{Credentials, password};
 use strowger_service::commit::{applied, commit, defect};
 use strowger_service::error::{Body, Refused};
+use strowger_service::named::One;
 use strowger_service::reader::{Bypass, Unscoped};
 use strowger_service::security::principal::about;
 use strowger_service::site::inactive_level;
@@ -37,15 +38,13 @@ use crate::api::cluster::host_checks::{Named, addresses_fit};
 use crate::api::ivr::tts::site_voice;
 use crate::limits;
 
-type Answer<T> = Result<Json<T>, Refused>;
-
 /// How the warning about the messages in removed voicemail boxes begins.
 pub(crate) const VOICEMAIL_WARNING: &str = "removed voicemail boxes contain";
 
 pub async fn upload(
     Unscoped(context): Unscoped,
     Body(mut upload): Body<api::SiteUpload>,
-) -> Answer<api::SiteChange> {
+) -> One<api::SiteChange> {
     let (dry_run, file) = (upload.dry_run, upload.file.clone());
     await_version(&context, upload.base.unwrap_or(0)).await;
     let lacking = files::stand_in(&context, &mut upload);
@@ -105,7 +104,7 @@ pub(crate) async fn submit(
     context: &Arc<NodeContext>,
     mut read: SiteRead,
     submission: Submission,
-) -> Answer<api::SiteChange> {
+) -> One<api::SiteChange> {
     let Submission {
         file,
         base,
@@ -451,7 +450,7 @@ pub(crate) async fn apply(
     text: String,
     mut secrets: Vec<Secret>,
     generated: Vec<api::GeneratedSecret>,
-) -> Answer<api::SiteChange> {
+) -> One<api::SiteChange> {
     let replaced = secret_history::replaced(context, &site, &secrets, plan.base);
     secrets.extend(replaced);
     let blobs: BTreeSet<_> = site.blobs.keys().copied().collect();
@@ -491,7 +490,7 @@ pub(crate) async fn apply(
 pub async fn current(
     Unscoped(context): Unscoped,
     Query(part): Query<SiteQuery>,
-) -> Answer<api::SiteVersion> {
+) -> One<api::SiteVersion> {
     let row = context.site_row()?;
     let mut shown = version(&row, row.version, part.file.is_none());
     if let Some(path) = part.file {
@@ -500,7 +499,7 @@ pub async fn current(
     Ok(Json(shown))
 }
 
-pub async fn history(Bypass(context): Bypass) -> Answer<Vec<api::SiteVersion>> {
+pub async fn history(Bypass(context): Bypass) -> One<Vec<api::SiteVersion>> {
     let current = context.state.read().sites.values().next().cloned();
     let Some(current) = current else {
         return Ok(Json(Vec::new()));
@@ -533,10 +532,7 @@ fn version(row: &SiteRow, current: u64, with_text: bool) -> api::SiteVersion {
     }
 }
 
-pub async fn rollback(
-    Bypass(context): Bypass,
-    Body(wish): Body<Rollback>,
-) -> Answer<api::SiteChange> {
+pub async fn rollback(Bypass(context): Bypass, Body(wish): Body<Rollback>) -> One<api::SiteChange> {
     await_version(&context, wish.base.unwrap_or(0)).await;
     let active = context.site_row()?;
     let (tenant, base) = (active.site.tenant.clone(), active.version);

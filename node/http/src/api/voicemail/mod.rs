@@ -24,8 +24,8 @@ routes! {
     mailbox_delete => remove,
 }
 
-pub async fn list(reader: Reader) -> Result<Json<Vec<api::Mailbox>>, Refused> {
-    Ok(Json(reader.mailboxes()))
+pub async fn list(reader: Reader) -> Json<Vec<api::Mailbox>> {
+    Json(reader.mailboxes())
 }
 
 pub async fn show(

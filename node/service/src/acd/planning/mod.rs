@@ -49,12 +49,8 @@ impl<'c> Planner<'c> {
     /// # Errors
     /// There is no site.
     pub fn new(context: &'c NodeContext, scope: &AccessScope) -> Result<Self, Refused> {
-        let now = context.now();
+        let (now, site) = (context.now(), context.site()?);
         let state = context.state.read();
-        let row = state.sites.values().next();
-        let site = &row
-            .ok_or_else(|| Refused::not_found("site configuration; apply a site file first"))?
-            .site;
         let queues = site
             .queues
             .keys()
@@ -71,7 +67,7 @@ impl<'c> Planner<'c> {
         Ok(Self {
             context,
             scope: scope.clone(),
-            site: Arc::clone(site),
+            site,
             zone,
             now,
             queues,
