@@ -297,7 +297,7 @@ impl Node {
     async fn start(config: &NodeConfig) -> Result<Self, Fault> {
         let (identity, vault) = bootstrap::load(config)?;
         let vault = Arc::new(vault);
-        let state = SharedState::default();
+        let state = SharedState::checked();
         let wakes = WakeHub::default();
         let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
         let (feed, moves) = (Arc::new(Feed::default()), wakes.cluster());

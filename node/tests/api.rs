@@ -115,7 +115,7 @@ async fn bench() -> Bench {
     bootstrap::init(&config, "bench").expect("founded");
     let (_, vault) = bootstrap::load(&config).expect("loaded");
     let token = vault.admin_token(0);
-    let state = SharedState::default();
+    let state = SharedState::checked();
     let wakes = WakeHub::default();
     let machine = ExchangeMachine::new(state.clone(), Box::new(wakes.clone()));
     let settings = ClusterConfig::new(&config.data, bootstrap::cluster_address(&config));

@@ -189,6 +189,6 @@ impl Copy {
 
     /// Everything the state knows, in words that can be compared.
     pub fn words(&self) -> String {
-        format!("{:?}", self.state.read())
+        format!("{:?}", *self.state.read())
     }
 }

@@ -16,7 +16,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 pub use self::engine::deadline::Deadline;
-pub use self::engine::machine::{ExchangeMachine, SharedState, Wake, WakeSink};
+pub use self::engine::machine::{ExchangeMachine, Wake, WakeSink};
+pub use self::engine::shared::SharedState;
 use self::engine::table::{RowTable, Stored};
 use self::engine::{compare, store};
 use crate::acd::abandoned::UnreachedRow;

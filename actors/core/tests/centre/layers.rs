@@ -29,6 +29,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "state/engine/isolation",
             "state/engine/mod",
             "state/engine/rows",
+            "state/engine/shared",
             "state/engine/step",
             "state/engine/store",
             "state/engine/table",

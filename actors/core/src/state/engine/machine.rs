@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 
 use serde::Serialize;
 
@@ -24,21 +24,9 @@ use crate::state::engine::deadline::Deadline;
 use crate::state::engine::isolation::isolate;
 use crate::state::engine::step::{CALL_TEARDOWN, ENTRY_FINISH, ENTRY_START, Failpoint, Step};
 use crate::state::engine::store::cut;
-use crate::state::{FEATURE_LEVEL, Of, State, encode_row};
+use crate::state::{FEATURE_LEVEL, Of, SharedState, State, encode_row};
 use crate::statistics::tally::Subject;
 use crate::time::TimeMs;
-
-/// The state as readers of one node share it.
-#[derive(Clone, Default)]
-pub struct SharedState(Arc<RwLock<State>>);
-
-impl SharedState {
-    /// Reads the state. Hold it briefly: `apply` waits for it.
-    pub fn read(&self) -> RwLockReadGuard<'_, State> {
-        // A reader's panic cannot leave the state half changed.
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 /// Something on this node may have work to do. A wake-up may be lost or repeated
 /// without harm: rows say what is desired.
@@ -411,7 +399,7 @@ impl Machine for ExchangeMachine {
 
     fn apply(&mut self, rows: &mut dyn Rows, meta: Meta, batch: &[Proposal]) -> Vec<Vec<u8>> {
         let shared = self.state.clone();
-        let mut state = shared.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut state = shared.write();
         let Applied {
             replies,
             wakes,
@@ -446,7 +434,7 @@ impl Machine for ExchangeMachine {
 
     fn restore(&mut self, rows: &dyn RowsRead) {
         let loaded = State::load(rows);
-        *self.state.0.write().unwrap_or_else(PoisonError::into_inner) = loaded;
+        *self.state.write() = loaded;
         if let Some(observer) = self.active_observer() {
             resynchronise(&**observer, &self.state.read());
         }

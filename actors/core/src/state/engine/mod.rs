@@ -8,6 +8,7 @@ pub(crate) mod entry;
 pub(crate) mod isolation;
 pub mod machine;
 pub(crate) mod rows;
+pub(crate) mod shared;
 pub mod step;
 pub mod store;
 pub mod table;
