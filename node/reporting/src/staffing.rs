@@ -8,6 +8,7 @@ use strowger_core::site::{AgentSpec, Site};
 use strowger_core::statistics::tally::permille;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
+use strowger_statistics::visibility::Visibility;
 use strowger_statistics::{Of, Wanted};
 
 /// Reads the intervals of each subject that `is_wanted` selects. They are read one subject at a time, so that
@@ -15,7 +16,7 @@ use strowger_statistics::{Of, Wanted};
 pub(crate) fn each_interval(
     context: &NodeContext,
     wanted: &Wanted,
-    scope: &AccessScope,
+    scope: &dyn Visibility,
     is_wanted: impl Fn(&str) -> bool,
     mut take: impl FnMut(Figures),
 ) -> Result<(), String> {

@@ -9,8 +9,6 @@ use strowger_core::limits::SL_PERCENT;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::site::{AccountSpec, Site};
 use strowger_core::state::State;
-use strowger_core::statistics::counted::OutcomeTally;
-use strowger_core::statistics::statement::{Reckoning, Terms};
 use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally, permille, quarter_of};
 use strowger_core::time::TimeMs;
 
@@ -144,8 +142,7 @@ pub fn board_sources(
             .queues
             .get(&QueueName::from(owner(&group.name)))?;
         let zone = zone_of(state, &group.tenant);
-        let mut source = source(state, Of::Channel, group, zone, now);
-        source.restrict(reader);
+        let source = source(state, Of::Channel, group, zone, now, reader);
         Some(BoardSource {
             source,
             goal_permille: spec.sl_percent.unwrap_or(SL_PERCENT) * 10,
@@ -172,7 +169,7 @@ impl BoardSource {
                     (Table::Interval, &group.tenant, subject),
                     (from, now.plus(1)),
                     |at, tally: Tally| {
-                        if !self.source.hides(subject, at) {
+                        if let Some(tally) = self.source.visible(rows, subject, at, tally) {
                             sum.add(&tally);
                         }
                     },
@@ -207,55 +204,8 @@ impl BoardSource {
     }
 }
 
-/// Adds a month of a client's conversations to its statement, each interval by the terms at its end.
-pub fn bill(
-    rows: &dyn RowsRead,
-    tenant: &TenantId,
-    month: (TimeMs, TimeMs),
-    terms: &[Terms],
-    sums: &mut Reckoning,
-) {
-    let queues: BTreeSet<&QueueName> = terms
-        .iter()
-        .flat_map(|terms| &terms.client.queues)
-        .collect();
-    for queue in queues {
-        let in_force = |quarter: TimeMs| {
-            let mut begun = terms
-                .iter()
-                .filter(|terms| terms.from < quarter.plus(QUARTER_MS));
-            begun
-                .next_back()
-                .filter(|terms| terms.client.queues.contains(queue))
-        };
-        for medium in Medium::ALL {
-            let subject = Subject::ChannelQueue(medium, queue.clone());
-            each(
-                rows,
-                (Table::Interval, tenant, &subject),
-                month,
-                |quarter, tally: Tally| {
-                    if let Some(terms) = in_force(quarter) {
-                        sums.add_channel(medium, &tally, terms);
-                    }
-                },
-            );
-            each(
-                rows,
-                (Table::IntervalOutcome, tenant, &subject),
-                month,
-                |quarter, tally: OutcomeTally| {
-                    if let Some(terms) = in_force(quarter) {
-                        sums.add_channel_outcomes(&tally.calls, terms);
-                    }
-                },
-            );
-        }
-    }
-}
-
 /// Reads a range that the calendar bounds, so the query limit does not apply.
-fn each<T: serde::de::DeserializeOwned>(
+pub(super) fn each<T: serde::de::DeserializeOwned>(
     rows: &dyn RowsRead,
     of: (Table, &TenantId, &Subject),
     range: (TimeMs, TimeMs),

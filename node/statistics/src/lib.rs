@@ -5,6 +5,7 @@
 //! Hours, days and months are sums of quarters of an hour in the tenant's time zone, which the
 //! log does not know.
 
+pub mod billing;
 pub mod channels;
 mod formula_text;
 pub mod limits;
@@ -13,6 +14,7 @@ mod outcomes;
 pub mod period;
 pub mod quality;
 pub mod rolling;
+pub mod shares;
 pub mod targets;
 pub mod visibility;
 
@@ -35,6 +37,7 @@ use strowger_core::statistics::tally::{
 };
 use strowger_core::time::TimeMs;
 
+use self::shares::{ClientShare, Counters};
 use self::visibility::{HiddenStatistics, Unrestricted, Visibility};
 
 /// How the service level of a group is computed: the formula and target its queues share.
@@ -94,6 +97,23 @@ struct Group {
     rule: Rule,
     /// The subjects, and whether only what no queue counts is added.
     parts: Vec<(Subject, bool)>,
+}
+
+impl Group {
+    /// The share to which the reader, or the client that this group is, limits one of its subjects.
+    fn share(
+        &self,
+        state: &State,
+        subject: &Subject,
+        reader: &dyn Visibility,
+    ) -> Option<ClientShare> {
+        reader.client_share(subject).or_else(|| {
+            let (Subject::Client(client), _) = self.parts.last()? else {
+                return None;
+            };
+            ClientShare::of(&state.tenures(&self.tenant), client, subject)
+        })
+    }
 }
 
 /// Everything that has figures of this kind, each with its tenant. Queues and agents that the site has no more
@@ -173,7 +193,7 @@ fn teams(state: &State) -> Vec<Group> {
     teams.into_iter().map(group).collect()
 }
 
-/// The calls of a client company are those of its queues. Its agents may serve others too.
+/// A client's calls are those of its present and former queues while it owned them. Its agents may serve others too.
 fn clients(state: &State) -> Vec<Group> {
     let sites = state.sites.iter();
     let all = sites.flat_map(|(tenant, row)| {
@@ -182,11 +202,17 @@ fn clients(state: &State) -> Vec<Group> {
     });
     let group = |(tenant, site, (name, spec)): (&TenantId, &Site, (&ClientName, &ClientSpec))| {
         let queues = spec.queues.iter();
+        let tenures = state.tenures(tenant);
+        let owner = tenures.as_queue_owner(Some(name));
+        let former = tenures.queue_owners.iter().filter(|(queue, owners)| {
+            !spec.queues.contains(*queue) && owners.share_of(&owner).is_some()
+        });
         Group {
             tenant: tenant.clone(),
             name: name.to_string(),
             rule: Rule::of_several(Some(site), queues.clone()),
             parts: queues
+                .chain(former.map(|(queue, _)| queue))
                 .map(|queue| (Subject::Queue(queue.clone()), false))
                 .chain([(Subject::Client(name.clone()), false)])
                 .collect(),
@@ -337,7 +363,12 @@ fn sum(state: &State, group: &Group, now: TimeMs, reader: &dyn Visibility) -> (T
     let mut waiting = Waiting::default();
     for (subject, outside_queues) in &group.parts {
         let mut tally = live_tally(state, &group.tenant, subject, now);
-        if let Some(hidden) = reader.hidden_statistics(subject) {
+        let share = group.share(state, subject, reader);
+        if let Some(share) = &share {
+            let read = |stored: &Subject| Some(live_tally(state, &group.tenant, stored, now));
+            tally = share.part_of(subject, tally, read).unwrap_or_default();
+        }
+        if let Some(hidden) = reader.hidden_in_share(subject) {
             tally.subtract(&hidden.counted);
         }
         sum.add(&if *outside_queues {
@@ -345,7 +376,9 @@ fn sum(state: &State, group: &Group, now: TimeMs, reader: &dyn Visibility) -> (T
         } else {
             tally
         });
-        if let Subject::Queue(queue) = subject {
+        if let Subject::Queue(queue) = subject
+            && share.as_ref().is_none_or(ClientShare::is_current)
+        {
             let queue = (group.tenant.clone(), queue.clone());
             let in_time = in_time(state, &queue, now).len();
             waiting.add(Waiting {
@@ -482,6 +515,7 @@ pub struct Wanted {
 /// unlocked.
 pub struct Source {
     hidden: BTreeMap<Subject, HiddenStatistics>,
+    shares: BTreeMap<Subject, ClientShare>,
     group: Group,
     /// The subjects that have the outcomes of the calls.
     outcomes_of: Vec<Subject>,
@@ -499,11 +533,28 @@ impl Source {
     /// Leaves out what is hidden from a reader.
     pub fn restrict(&mut self, reader: &dyn Visibility) {
         for (subject, _) in &self.group.parts {
-            if let Some(hidden) = reader.hidden_statistics(subject) {
+            if let Some(hidden) = reader.hidden_in_share(subject) {
                 self.running
                     .retain(|(quarter, _)| !hidden.hides_quarter(*quarter));
                 self.hidden.insert(subject.clone(), hidden);
             }
+        }
+    }
+
+    /// The part of a stored interval that the reader gets.
+    fn visible<T: Counters>(
+        &self,
+        rows: &dyn RowsRead,
+        subject: &Subject,
+        quarter: TimeMs,
+        total: T,
+    ) -> Option<T> {
+        match self.shares.get(subject) {
+            _ if self.hides(subject, quarter) => None,
+            Some(share) => {
+                share.part_of_interval(rows, (&self.group.tenant, subject), quarter, total)
+            }
+            None => Some(total),
         }
     }
 
@@ -535,9 +586,7 @@ pub fn sources(
             let zone = zone
                 .or_insert_with(|| zone_of(state, &group.tenant))
                 .clone();
-            let mut source = source(state, wanted.of, group, zone, now);
-            source.restrict(reader);
-            source
+            source(state, wanted.of, group, zone, now, reader)
         })
         .collect()
 }
@@ -548,6 +597,7 @@ pub fn source_of_queues(
     site: &Site,
     queues: &std::collections::BTreeSet<QueueName>,
     now: TimeMs,
+    reader: &dyn Visibility,
 ) -> Source {
     let group = Group {
         tenant: site.tenant.clone(),
@@ -564,43 +614,60 @@ pub fn source_of_queues(
             .map(|queue| (Subject::Queue(queue.clone()), false))
             .collect(),
     };
-    source(state, Of::Queue, group, zone_of(state, &site.tenant), now)
+    source(
+        state,
+        Of::Queue,
+        group,
+        zone_of(state, &site.tenant),
+        now,
+        reader,
+    )
 }
 
-fn source(state: &State, of: Of, group: Group, zone: TimeZone, now: TimeMs) -> Source {
-    let parts = group.parts.iter();
-    let running = parts
-        .flat_map(|(subject, _)| running(state, &group.tenant, subject, now))
-        .collect();
-    let queues = group.parts.iter().filter_map(|(subject, _)| match subject {
-        Subject::Queue(queue) => Some((group.tenant.clone(), queue.clone())),
-        Subject::Agent(_)
-        | Subject::Tier(_)
-        | Subject::Ivr(_)
-        | Subject::Client(_)
-        | Subject::ChannelQueue(..)
-        | Subject::ChannelAgent(..) => None,
-    });
-    let queues: Vec<_> = queues.collect();
+fn source(
+    state: &State,
+    of: Of,
+    group: Group,
+    zone: TimeZone,
+    now: TimeMs,
+    reader: &dyn Visibility,
+) -> Source {
+    let mut shares = BTreeMap::new();
+    let (mut uncounted, mut queues) = (Vec::new(), Vec::new());
+    for (subject, _) in &group.parts {
+        let share = group.share(state, subject, reader);
+        if let Subject::Queue(queue) = subject
+            && share.as_ref().is_none_or(ClientShare::is_current)
+        {
+            queues.push((group.tenant.clone(), queue.clone()));
+        }
+        shares.extend(share.map(|share| (subject.clone(), share)));
+        uncounted.extend(running(state, &group.tenant, subject, now));
+    }
     let in_time = queues.iter().flat_map(|queue| in_time(state, queue, now));
     let mut in_time: Vec<TimeMs> = in_time.collect();
     let waiting = queues.iter().flat_map(|queue| state.waiting(queue));
     let waiting = waiting.filter_map(|call| Some(call.visit.as_ref()?.entered_at));
     let mut waiting: Vec<TimeMs> = waiting.collect();
-    for (entered, is_in_time) in channels::waiting(state, &group, now) {
-        waiting.push(entered);
-        in_time.extend(is_in_time.then_some(entered));
+    if shares.values().all(ClientShare::is_current) {
+        for (entered, is_in_time) in channels::waiting(state, &group, now) {
+            waiting.push(entered);
+            in_time.extend(is_in_time.then_some(entered));
+        }
     }
-    Source {
+    let mut source = Source {
         outcomes_of: outcomes::subjects(of, &group),
         grades: Vec::new(),
         hidden: BTreeMap::new(),
+        shares,
         group,
         zone,
-        running,
+        running: uncounted,
         in_time,
         waiting,
-    }
+    };
+    source.restrict(reader);
+    source
 }
 
 /// The source of one agent, without a look at the others, and without the outcomes of the calls.
@@ -610,6 +677,7 @@ pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> Source {
         outcomes_of: Vec::new(),
         grades: Vec::new(),
         hidden: BTreeMap::new(),
+        shares: BTreeMap::new(),
         zone: zone_of(state, &tenant),
         running: running(state, &tenant, &subject, now),
         in_time: Vec::new(),
@@ -670,9 +738,9 @@ pub fn intervals(
         for (subject, outside_queues) in &source.group.parts {
             let of = (Table::Interval, &source.group.tenant, subject);
             scan(rows, of, quarters, &mut left, |at, tally: Tally| {
-                if source.hides(subject, at) {
+                let Some(tally) = source.visible(rows, subject, at, tally) else {
                     return;
-                }
+                };
                 if *outside_queues {
                     take(at, &tally.outside_queues());
                 } else {

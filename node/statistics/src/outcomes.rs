@@ -36,9 +36,9 @@ pub(super) fn read(
     for subject in &source.outcomes_of {
         let of = (Table::IntervalOutcome, &source.group.tenant, subject);
         scan(rows, of, times, left, |quarter, tally: OutcomeTally| {
-            if source.hides(subject, quarter) {
+            let Some(tally) = source.visible(rows, subject, quarter, tally) else {
                 return;
-            }
+            };
             let sum = sums.entry(interval(quarter)).or_default();
             for (name, calls) in tally.calls {
                 let all = sum.entry(name).or_default();
@@ -155,6 +155,7 @@ mod tests {
             outcomes_of: subjects(Of::Tenant, &group),
             grades: Vec::new(),
             hidden: BTreeMap::new(),
+            shares: BTreeMap::new(),
             group,
             zone: TimeZone::UTC,
             running: Vec::new(),

@@ -11,6 +11,7 @@ use strowger_core::site::Site;
 use strowger_core::statistics::tally::Subject;
 use strowger_core::time::TimeMs;
 
+use crate::visibility::scored_contact;
 use crate::{Of, Source, Wanted, bounds, written};
 
 /// The totals of each group, by name.
@@ -72,6 +73,10 @@ pub fn with_scores(rows: &dyn RowsRead, mut sources: Vec<Source>, wanted: &Wante
             if wanted.of == Of::Tenant
                 || source.group.parts.iter().any(|(subject, _)| {
                     counts_for(&score, subject)
+                        && source.shares.get(subject).is_none_or(|share| {
+                            share.number
+                                == Some(share.owners.share_at(scored_contact(rows, &score)))
+                        })
                         && !source.hides(subject, score.at)
                         && !source
                             .hidden
@@ -97,7 +102,7 @@ fn counts_for(score: &ScoreRow, subject: &Subject) -> bool {
         Subject::ChannelAgent(medium, agent) => {
             score.channel == medium.as_str() && score.agent == *agent
         }
-        Subject::Tier(_) | Subject::Ivr(_) => false,
+        Subject::Tier(_) | Subject::Ivr(_) | Subject::QueueShare(_) => false,
     }
 }
 

@@ -9,6 +9,8 @@ use strowger_core::quality::store::read_review;
 use strowger_core::statistics::tally::{QUARTER_MS, Subject, Tally};
 use strowger_core::time::TimeMs;
 
+use crate::shares::ClientShare;
+
 /// What a reader may not see of one subject.
 #[derive(Clone, Debug, Default)]
 pub struct HiddenStatistics {
@@ -47,6 +49,17 @@ impl HiddenStatistics {
 pub trait Visibility {
     /// What is hidden of a subject; `None` if nothing is.
     fn hidden_statistics(&self, subject: &Subject) -> Option<HiddenStatistics>;
+
+    /// The share to which a moved or removed queue is limited; `None` for all of it.
+    fn client_share(&self, _subject: &Subject) -> Option<ClientShare> {
+        None
+    }
+
+    /// What remains hidden once [`Self::client_share`] is applied. A client sees all of its own share.
+    fn hidden_in_share(&self, subject: &Subject) -> Option<HiddenStatistics> {
+        self.hidden_statistics(subject)
+            .filter(|_| self.client_share(subject).is_none())
+    }
 }
 
 /// A reader who sees every holder's statistics.

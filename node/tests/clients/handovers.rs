@@ -571,3 +571,56 @@ async fn a_wallboard_does_not_show_the_text_of_a_help_request() {
     let agents = centre.get(&reader, "/v1/agents").await.to_string();
     assert!(!agents.contains("Orrin"), "{agents}");
 }
+
+impl Centre {
+    /// Checks the answered calls of acme and zeta, for an administrator and for their own logins.
+    async fn assert_answered(&self, logins: &[String; 2], expected: [u64; 2]) {
+        for ((client, login), expected) in ["acme", "zeta"].iter().zip(logins).zip(expected) {
+            let live = format!("/v1/figures?of=client&name={client}");
+            let intervals = format!("/v1/figures/intervals?of=client&name={client}");
+            for (token, path) in [
+                (&self.bench.token, live.as_str()),
+                (&self.bench.token, intervals.as_str()),
+                (login, live.as_str()),
+                (login, intervals.as_str()),
+                (login, "/v1/figures/intervals?of=queue"),
+            ] {
+                let list = self.get(token, path).await;
+                let lines = list.as_array().expect("a list").iter();
+                let sum: u64 = lines.filter_map(|one| one["answered"].as_u64()).sum();
+                assert_eq!(sum, expected, "{client} {path}");
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn statistics_stay_with_the_client_that_owned_the_queue() {
+    let centre = Centre::new().await;
+    let logins = [
+        centre
+            .supervisor(json!({"name": "a", "client": "acme"}))
+            .await,
+        centre
+            .supervisor(json!({"name": "z", "client": "zeta"}))
+            .await,
+    ];
+    let (to_acme, rename) = (
+        ("client = \"zeta\"", "client = \"acme\""),
+        ("zeta-sales", "renamed"),
+    );
+    let mut expected = [0, 1];
+    // More changes than a name has terms. After the rename, the move reuses the name.
+    for ((old, new), owner) in [(to_acme, 0), (rename, 1), (to_acme, 0)].repeat(6) {
+        centre.apply(old, new).await;
+        recorded_call(&centre.bench).await;
+        expected[owner] += 1;
+        centre.assert_answered(&logins, expected).await;
+        if expected[0] % 2 == 0 {
+            centre
+                .post("/v1/site/rollback", json!({"version": 1}))
+                .await;
+            centre.assert_answered(&logins, expected).await;
+        }
+    }
+}

@@ -1,5 +1,6 @@
 //! An exchange whose agents serve two companies, and a token of one of them.
 
+mod billing;
 mod edit_sequences;
 mod handovers;
 

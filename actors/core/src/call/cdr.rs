@@ -203,6 +203,9 @@ pub struct CdrRow {
     /// client. `None` without a client, and below feature level 3, where they do not.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub unowned_queues: Option<BTreeSet<QueueName>>,
+    /// Queues that its client lost during the call. Statements still treat them as the client's.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub former_queues: BTreeSet<QueueName>,
 }
 
 impl CdrRow {
@@ -313,6 +316,7 @@ impl CdrRow {
             committed_at: None,
             campaign_queue: call.attribution().campaign_queue.cloned(),
             unowned_queues: None,
+            former_queues: BTreeSet::new(),
         }
     }
 

@@ -10,6 +10,7 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("CallRow.unconfirmed_since", 3),
     ("CallTask.queue", 3),
     ("CdrRow.campaign_queue", 3),
+    ("CdrRow.former_queues", 3),
     ("CdrRow.unowned_queues", 3),
     ("ChosenOutcome.credited_to", 3),
     ("RecordingRow.campaign_queue", 3),
@@ -334,6 +335,7 @@ variants! {
     crate::statistics::tally::Subject as Subject {
         1: Queue Agent Tier;
         2: Ivr Client ChannelQueue ChannelAgent;
+        3: QueueShare;
     }
     crate::targets::TargetChange as TargetChange {
         2: Checked BreachMailed RollBack RollbackMailed Restart;

@@ -9,7 +9,9 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::clock::Reversal;
+use crate::ids::{ClientName, QueueName};
 use crate::ports::time::OUTAGE_MS_MAX;
+use crate::statistics::shares::{QueueOwner, QueueOwners};
 use crate::statistics::tally::{Subject, Tally};
 use crate::time::TimeMs;
 
@@ -64,7 +66,7 @@ impl NameKind {
             Subject::Queue(_) | Subject::ChannelQueue(..) => Some(Self::Queue),
             Subject::Agent(_) | Subject::ChannelAgent(..) => Some(Self::Agent),
             Subject::Client(_) => Some(Self::Client),
-            Subject::Tier(_) | Subject::Ivr(_) => None,
+            Subject::Tier(_) | Subject::Ivr(_) | Subject::QueueShare(_) => None,
         }
     }
 }
@@ -200,9 +202,22 @@ impl NameHandover<'_> {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tenures {
     names: BTreeMap<NameKind, BTreeMap<String, Vec<NameTerm>>>,
+    /// The queues that were moved or removed. Unlike terms, their periods are never merged: billing depends on them.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub queue_owners: BTreeMap<QueueName, QueueOwners>,
 }
 
 impl Tenures {
+    /// The latest holder of a client name, as the owner of a queue.
+    pub fn as_queue_owner(&self, client: Option<&ClientName>) -> QueueOwner {
+        client.map(|name| {
+            (
+                name.clone(),
+                self.custody_of(NameKind::Client, name.as_str()),
+            )
+        })
+    }
+
     /// The terms of a name, oldest first.
     pub fn terms(&self, kind: NameKind, name: &str) -> &[NameTerm] {
         let terms = self.names.get(&kind).and_then(|names| names.get(name));

@@ -34,6 +34,7 @@ impl Counted {
             // These follow from the call, not from the fact.
             Subject::Tier(_)
             | Subject::Ivr(_)
+            | Subject::QueueShare(_)
             | Subject::Client(_)
             | Subject::ChannelQueue(..)
             | Subject::ChannelAgent(..) => false,

@@ -2,5 +2,6 @@
 
 pub mod counted;
 pub mod rules;
+pub mod shares;
 pub mod statement;
 pub mod tally;

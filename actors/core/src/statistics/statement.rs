@@ -99,6 +99,8 @@ impl StatementFigure {
 pub struct Terms {
     /// From when on.
     pub from: TimeMs,
+    /// The site version that introduced them.
+    pub version: u64,
     /// The client company, as the site has it then.
     pub client: ClientSpec,
     /// The rest of the site, as far as prices need it.
@@ -119,6 +121,7 @@ impl Terms {
         };
         Self {
             from,
+            version: 0,
             client,
             house,
             foreign_queues: BTreeSet::new(),
@@ -144,9 +147,15 @@ impl Terms {
         outcomes.retain(|chosen| {
             let queue = row.counted_outcome(chosen).and_then(|one| one.queue);
             !self.foreign_outcomes.contains(&chosen.name)
-                && queue.is_none_or(|queue| !self.foreign_queues.contains(&queue))
+                && queue.is_none_or(|queue| {
+                    !self.foreign_queues.contains(&queue) || self.owns_queue(row, &queue)
+                })
         });
         outcomes
+    }
+
+    fn owns_queue(&self, row: &CdrRow, queue: &QueueName) -> bool {
+        self.client.queues.contains(queue) || row.former_queues.contains(queue)
     }
 
     /// The terms that hold for a call that has ended then: the last that had come, or else the first.
@@ -247,7 +256,7 @@ impl Entry {
             is_shared: row
                 .attribution()
                 .routed_queues()
-                .any(|queue| !terms.client.queues.contains(queue)),
+                .any(|queue| !terms.owns_queue(row, queue)),
             talk_ms: row.talk_ms,
             ..Self::default()
         };
@@ -477,7 +486,7 @@ impl Reckoning {
         let is_clients = |one: &&Counted| {
             one.queue
                 .as_ref()
-                .is_some_and(|queue| terms.client.queues.contains(queue))
+                .is_some_and(|queue| terms.owns_queue(row, queue))
         };
         for one in row.counted.iter().filter(is_clients) {
             self.inbound.note(one.fact);

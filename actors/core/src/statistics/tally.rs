@@ -96,6 +96,8 @@ pub enum Subject {
     ChannelQueue(Medium, QueueName),
     /// An agent's conversations of one channel.
     ChannelAgent(Medium, AgentId),
+    /// One owner's [share](super::shares) of a queue or of its channel.
+    QueueShare(String),
 }
 
 impl Subject {
@@ -107,9 +109,18 @@ impl Subject {
             Self::Tier(_) => "tier",
             Self::Ivr(_) => "ivr",
             Self::Client(_) => "client",
+            Self::QueueShare(_) => "queue_share",
             Self::ChannelQueue(medium, _) => medium.subject_kinds().0,
             Self::ChannelAgent(medium, _) => medium.subject_kinds().1,
         }
+    }
+
+    /// The queue whose calls or conversations it counts.
+    pub fn counted_queue(&self) -> Option<&QueueName> {
+        let (Self::Queue(queue) | Self::ChannelQueue(_, queue)) = self else {
+            return None;
+        };
+        Some(queue)
     }
 
     /// Its name in the site file.
@@ -117,7 +128,7 @@ impl Subject {
         match self {
             Self::Queue(queue) | Self::ChannelQueue(_, queue) => queue.as_str(),
             Self::Agent(agent) | Self::ChannelAgent(_, agent) => agent.as_str(),
-            Self::Tier(name) | Self::Ivr(name) => name,
+            Self::Tier(name) | Self::Ivr(name) | Self::QueueShare(name) => name,
             Self::Client(client) => client.as_str(),
         }
     }

@@ -373,3 +373,48 @@ fn a_transfer_does_not_cost_a_campaign_call_its_wrap_up() {
         assert_eq!(world.cdr(campaign).summary.outcome(), Some("none given"));
     }
 }
+
+#[test]
+fn a_call_keeps_its_outcome_when_its_queue_moves() {
+    for (is_live, owner) in [(true, Some("zeta")), (true, None), (false, Some("zeta"))] {
+        let mut world = world_with(|_, _| {});
+        let (call, customer, _) = connect(&mut world, false);
+        if !is_live {
+            hangs_up(&mut world, call, customer);
+        }
+        let row = world.state(|state| state.sites[&tenant()].clone());
+        let mut site = Site::clone(&row.site);
+        for (name, spec) in &mut site.clients {
+            spec.queues = (Some(name.as_str()) == owner)
+                .then(|| "support".into())
+                .into_iter()
+                .collect();
+        }
+        world.apply_site(site.clone(), row.version);
+        if is_live {
+            hangs_up(&mut world, call, customer);
+        }
+        set_outcome(&mut world, call, Some("amy"), "order");
+        // The queue began without a client, so Acme has share 1 and Zeta share 2.
+        let shares = |world: &World| {
+            [1, 2].map(|share| {
+                let quarters =
+                    world.outcomes(&Subject::Queue("support".into()).share_subject(share));
+                quarters
+                    .iter()
+                    .map(|(_, tally)| tally.calls["order"])
+                    .sum::<u64>()
+            })
+        };
+        assert_eq!(shares(&world), [1, 0]);
+        assert_eq!(orders(&world).0, 1);
+        if is_live {
+            let terms = statements::terms(0, &site).excluding(site.clients.values().cloned());
+            assert_eq!(statements::statement(&world, &[terms]).outcomes["order"], 1);
+        }
+        let (next, customer, _) = connect(&mut world, false);
+        hangs_up(&mut world, next, customer);
+        set_outcome(&mut world, next, None, "order");
+        assert_eq!(shares(&world), [1, u64::from(owner.is_some())]);
+    }
+}

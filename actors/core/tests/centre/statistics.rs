@@ -185,6 +185,11 @@ fn recomputed(cdrs: &[CdrRow], subject: &Subject) -> Tally {
         let facts = cdr.counted.iter().filter(|one| match subject {
             Subject::Client(client) => cdr.client.as_ref() == Some(client) && one.queue.is_none(),
             Subject::Ivr(_) => one.queue.is_none() && one.agent.is_none(),
+            // Acme got its queue before the first call.
+            Subject::QueueShare(_) => one
+                .queue
+                .clone()
+                .is_some_and(|queue| Subject::Queue(queue).share_subject(1) == *subject),
             _ => one.is_of(subject),
         });
         facts.for_each(|one| tally.note(one.fact));

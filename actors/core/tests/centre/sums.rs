@@ -208,6 +208,7 @@ fn quarters_add_up(world: &World, state: &State, taken_over: u64) {
             Subject::Agent(_) => by_agents += live.answered,
             Subject::Tier(_)
             | Subject::Ivr(_)
+            | Subject::QueueShare(_)
             | Subject::Client(_)
             | Subject::ChannelQueue(..)
             | Subject::ChannelAgent(..) => {}

@@ -22,12 +22,14 @@ use strowger_core::clients::storage::read_storage;
 use strowger_core::ids::{ClientName, QueueName};
 use strowger_core::ivr::speech::Language;
 use strowger_core::limits::{DAY_MS, SL_PERCENT};
+use strowger_core::security::tenure::Tenures;
 use strowger_core::site::Site;
 use strowger_core::time::TimeMs;
 use strowger_document::{Cell, Document};
 use strowger_service::NodeContext;
 use strowger_service::call::cdr_search::{Filter, Order, Search};
 use strowger_service::security::access_scope::AccessScope;
+use strowger_statistics::shares::ClientFilter;
 use strowger_statistics::{By, Of, Wanted, period_of, written};
 use tokio::sync::Semaphore;
 
@@ -87,6 +89,7 @@ struct Report<'c> {
     request: Request,
     site: Arc<Site>,
     site_version: u64,
+    tenures: Arc<Tenures>,
     zone: TimeZone,
     now: TimeMs,
     by: By,
@@ -107,16 +110,21 @@ impl<'c> Report<'c> {
         let zone = strowger_statistics::zone_of(&state, &site.tenant);
         let counted = strowger_statistics::subjects(&state, Of::Queue).into_iter();
         let counted = counted.map(|(_, name)| QueueName::from(name.as_str()));
+        let tenures = Arc::clone(&row.tenures);
+        let owner =
+            tenures.as_queue_owner(request.client.as_deref().map(ClientName::from).as_ref());
         let queues = counted.chain(site.queues.keys().cloned()).filter(|queue| {
             let client = site.client_of_queue(queue).map(ClientName::as_str);
+            let owners = tenures.queue_owners.get(queue);
+            let has_share = owners.is_some_and(|owners| owners.share_of(&owner).is_some());
             request
                 .scope
-                .sees_figures(&state, Of::Queue, queue.as_str())
+                .sees_intervals(&state, Of::Queue, queue.as_str())
                 && request
                     .queue
                     .as_deref()
                     .is_none_or(|name| name == queue.as_str())
-                && (request.client.is_none() || request.client.as_deref() == client)
+                && (request.client.is_none() || request.client.as_deref() == client || has_share)
         });
         let queues = queues.collect();
         drop(state);
@@ -126,6 +134,7 @@ impl<'c> Report<'c> {
             request,
             site,
             site_version,
+            tenures,
             zone,
             now,
             by,
@@ -231,6 +240,14 @@ impl<'c> Report<'c> {
         selected.or_else(|| self.request.scope.client().cloned())
     }
 
+    fn visibility(&self) -> ClientFilter<'_> {
+        ClientFilter {
+            reader: &self.request.scope,
+            tenures: &self.tenures,
+            client: self.client(),
+        }
+    }
+
     /// The end of the newest call that retention may have removed from this report.
     fn records_deleted_to(&self) -> TimeMs {
         let (rows, only) = (self.context.cluster.rows(), self.client());
@@ -260,12 +277,12 @@ impl<'c> Report<'c> {
         staffing::each_interval(
             self.context,
             &self.wanted(of, By::Whole),
-            &self.request.scope,
+            &self.visibility(),
             is_wanted,
             |one| list.push(one),
         )?;
         let state = self.context.state.read();
-        list.retain(|one| self.request.scope.sees_figures(&state, of, &one.name));
+        list.retain(|one| self.request.scope.sees_intervals(&state, of, &one.name));
         Ok(list)
     }
 

@@ -80,13 +80,13 @@ impl Report<'_> {
     }
 
     fn queue_sum(&self, by: By) -> Result<Vec<Figures>, String> {
-        let mut source = strowger_statistics::source_of_queues(
+        let source = strowger_statistics::source_of_queues(
             &self.context.state.read(),
             &self.site,
             &self.queues,
             self.now,
+            &self.visibility(),
         );
-        source.restrict(&self.request.scope);
         let rows = self.context.cluster.rows();
         let list =
             strowger_statistics::intervals(&*rows, vec![source], &self.wanted(Of::Queue, by));

@@ -89,7 +89,7 @@ impl Table {
         let list = strowger_statistics::intervals(&*context.cluster.rows(), sources, wanted);
         let mut list = list.map_err(|why| why.to_string())?;
         let state = context.state.read();
-        list.retain(|one| self.scope.sees_figures(&state, wanted.of, &one.name));
+        list.retain(|one| self.scope.sees_intervals(&state, wanted.of, &one.name));
         let site = state.sites.values().next().map(|row| Arc::clone(&row.site));
         drop(state);
         if wanted.of == Of::Queue {

@@ -22,6 +22,7 @@ use strowger_core::ids::NodeId;
 use strowger_core::ivr::speech::Language;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::quality::score::scores;
+use strowger_core::security::tenure::Tenures;
 use strowger_core::site::{ReportFormat, Site};
 use strowger_core::state::command::Command;
 use strowger_core::state::{State, decode_row};
@@ -32,6 +33,7 @@ use strowger_core::time::TimeMs;
 use strowger_service::NodeContext;
 use strowger_service::call::cdr_search::{Filter, Order, Search};
 use strowger_service::clients::billing::{Excerpt, Month};
+use strowger_statistics::billing::ChannelBilling;
 use tokio::sync::Semaphore;
 
 use crate::{limits, reports};
@@ -42,7 +44,7 @@ pub use self::shown::Reader;
 static MAKING: Semaphore = Semaphore::const_new(limits::STATEMENTS_AT_ONCE);
 
 /// Adds up the calls of an excerpt. There are none if the site did not have the client company then.
-fn reckon(rows: &dyn RowsRead, excerpt: Excerpt) -> Statement {
+fn reckon(rows: &dyn RowsRead, tenures: &Tenures, excerpt: Excerpt) -> Statement {
     let excerpt = Arc::new(excerpt);
     let Some(last) = excerpt.terms.last() else {
         return Statement::default();
@@ -53,13 +55,15 @@ fn reckon(rows: &dyn RowsRead, excerpt: Excerpt) -> Statement {
     };
     let mut search = Search::begin(filter, Order::OldestFirst(None), rows);
     let mut sums = Reckoning::default();
-    strowger_statistics::channels::bill(
+    let conversations = ChannelBilling {
         rows,
-        &excerpt.tenant,
-        (excerpt.from, excerpt.to),
-        &excerpt.terms,
-        &mut sums,
-    );
+        tenures,
+        tenant: &excerpt.tenant,
+        client: &excerpt.client,
+        month: (excerpt.from, excerpt.to),
+        terms: &excerpt.terms,
+    };
+    conversations.add_to(&mut sums);
     loop {
         for (_, row) in search.portion(rows, limits::PAGE_MAX) {
             if let Some(terms) = Terms::at(&excerpt.terms, row.ended_at) {
@@ -145,7 +149,8 @@ pub async fn make(context: &Arc<NodeContext>, month: Month) -> Result<Made, Stri
 fn make_now(context: &NodeContext, month: Month) -> Made {
     let (rows, made_at) = (context.cluster.rows(), context.now());
     let excerpt = Excerpt::read(&*rows, &month, None);
-    let sums = reckon(&*rows, excerpt);
+    let tenures = context.state.read().tenures(&month.tenant);
+    let sums = reckon(&*rows, &tenures, excerpt);
     let sent = kept(&*rows, &month);
     // Asked last, so that no record can have been deleted while they were read.
     let state = context.state.read();

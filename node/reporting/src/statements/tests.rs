@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use strowger_core::call::cdr::CdrRow;
+use strowger_core::conversation::Medium;
 use strowger_core::ports::Row;
 use strowger_core::site::{PricedUnit, Site};
 use strowger_core::state::SiteRow;
 use strowger_core::state::engine::store::{encode_row, site_key};
 use strowger_core::statistics::statement::StatementFigure;
+use strowger_core::statistics::tally::{Subject, Tally, interval_key};
 
 use super::*;
 
@@ -172,7 +174,11 @@ fn count(rows: &[CdrRow]) -> u64 {
 #[test]
 fn every_figure_equals_the_records_behind_it() {
     let (rows, month) = exchange();
-    let sums = reckon(&rows, Excerpt::read(&rows, &month, None));
+    let sums = reckon(
+        &rows,
+        &Tenures::default(),
+        Excerpt::read(&rows, &month, None),
+    );
     for figure in StatementFigure::ALL {
         let calls = listed(&rows, &month, figure, None);
         assert_eq!(sums.count(figure), count(&calls), "{}", figure.as_str());
@@ -219,7 +225,11 @@ fn every_figure_equals_the_records_behind_it() {
 fn november(at: &str) -> Made {
     let (rows, month) = exchange();
     let at = strowger_statistics::moment(at, &month.zone).expect("a time");
-    let sums = reckon(&rows, Excerpt::read(&rows, &month, None));
+    let sums = reckon(
+        &rows,
+        &Tenures::default(),
+        Excerpt::read(&rows, &month, None),
+    );
     Made {
         title: "Acme <Ltd>".to_owned(),
         site: Arc::new(Site {
@@ -340,5 +350,31 @@ fn a_month_is_named_by_the_clock_of_the_site() {
         "+026-11",
     ] {
         assert!(month(text).is_none(), "{text}");
+    }
+}
+
+#[test]
+fn a_move_below_level_3_is_billed_the_same_after_a_later_one() {
+    let (mut rows, month) = exchange();
+    let subject = Subject::ChannelQueue(Medium::Sms, "main".into());
+    for (day, handled) in [(1, 1), (25, 10)] {
+        let key = interval_key(&month.tenant, &subject, month.from.plus(day * DAY));
+        let tally = Tally {
+            handled,
+            ..Tally::default()
+        };
+        rows.0.insert((Table::Interval, key), encode_row(&tally));
+    }
+    // Version 2 gave the queue to zeta, and version 3 is the first change that shares record.
+    let mut excerpt = Excerpt::read(&rows, &month, None);
+    excerpt.terms[1].client.queues.clear();
+    let owners = json!({"since_version": 3, "periods": [[0, ["zeta", 0]], [9, ["acme", 0]]]});
+    let moved = json!({"names": {}, "queue_owners": {"main": owners}});
+    for tenures in [
+        Tenures::default(),
+        serde_json::from_value(moved).expect("valid"),
+    ] {
+        let statement = reckon(&rows, &tenures, excerpt.clone());
+        assert_eq!(statement.channels[&Medium::Sms].handled, 1);
     }
 }

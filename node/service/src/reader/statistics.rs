@@ -48,7 +48,7 @@ impl Reader {
         let now = self.now();
         let (sources, is_hidden) = {
             let state = self.state();
-            let is_hidden = |name: &String| !self.scope.sees_figures(&state, of, name);
+            let is_hidden = |name: &String| !self.scope.sees_intervals(&state, of, name);
             let is_hidden = wanted.name.as_ref().is_some_and(is_hidden);
             (
                 strowger_statistics::sources(&state, &wanted, now, &self.scope),
@@ -66,7 +66,7 @@ impl Reader {
         let next = "narrow the range, or specify one queue or agent";
         let mut list = list.map_err(|error| Refused::bad_request(error.to_string(), next))?;
         let state = self.state();
-        list.retain(|one| self.scope.sees_figures(&state, of, &one.name));
+        list.retain(|one| self.scope.sees_intervals(&state, of, &one.name));
         Ok(Json(list))
     }
 

@@ -288,6 +288,7 @@ fn abandoned_cdr(site: &Site, call: &SyntheticCall) -> CdrRow {
         has_outcome_per_agent: true,
         campaign_queue: None,
         unowned_queues: None,
+        former_queues: [].into(),
         is_withheld: false,
         committed_at: None,
     }

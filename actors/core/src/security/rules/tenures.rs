@@ -6,7 +6,8 @@ use std::sync::Arc;
 use crate::ids::{ClientName, TenantId, mint};
 use crate::security::tenure::{MIXED, NameKind, NameTerm, Ownership, Tenures, TermBound};
 use crate::site::Site;
-use crate::state::State;
+use crate::state::{SiteRow, State};
+use crate::statistics::shares::QueueOwners;
 use crate::statistics::tally::{Subject, Tally};
 
 impl State {
@@ -89,7 +90,41 @@ impl State {
                 tenures.end_term(kind, name, ownership, bound);
             }
         }
+        self.record_queue_owners(&mut tenures, active, site, bound, rollback.is_some());
         tenures
+    }
+
+    fn record_queue_owners(
+        &self,
+        tenures: &mut Tenures,
+        active: &SiteRow,
+        site: &Site,
+        bound: TermBound,
+        is_rollback: bool,
+    ) {
+        let queues: BTreeSet<_> = active
+            .site
+            .queues
+            .keys()
+            .chain(site.queues.keys())
+            .collect();
+        for queue in queues {
+            let old = active
+                .tenures
+                .as_queue_owner(active.site.client_of_queue(queue));
+            let new = tenures.as_queue_owner(site.client_of_queue(queue));
+            // A queue removed before level 3 left statistics that are no client's, unless a rollback restores it.
+            let subject = (site.tenant.clone(), Subject::Queue(queue.clone()));
+            let has_history = active.site.queues.contains_key(queue)
+                || !is_rollback && self.figures.contains_key(&subject);
+            if has_history && old != new || tenures.queue_owners.contains_key(queue) {
+                let owners = tenures.queue_owners.entry(queue.clone());
+                let owners = owners.or_insert_with(|| QueueOwners::new(bound.version, old));
+                if site.queues.contains_key(queue) {
+                    owners.pass_to(bound.first_id, new);
+                }
+            }
+        }
     }
 
     fn totals_by_name(

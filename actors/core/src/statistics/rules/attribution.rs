@@ -1,5 +1,7 @@
 //! Attribution of a finished call: its agent, and the outbound and IVR statistics that no queue counts.
 
+use std::collections::BTreeSet;
+
 use crate::call::cdr::CdrRow;
 use crate::call::{CallRow, Cause, Disposition, LegRole, LegRow};
 use crate::ids::AgentId;
@@ -32,12 +34,21 @@ impl State {
             && self.has_level(3)
             && let Some(site) = self.site(&cdr.tenant)
         {
-            let queues = cdr.attribution().queues();
-            let unowned = queues
-                .filter(|queue| site.client_of_queue(queue).is_none())
-                .cloned()
-                .collect();
-            cdr.unowned_queues = Some(unowned);
+            let (mut unowned, mut former) = (BTreeSet::new(), BTreeSet::new());
+            for queue in cdr.attribution().queues() {
+                let (client, current) = (cdr.client.as_ref(), site.client_of_queue(queue));
+                let owner = self
+                    .owners_of_queue(&cdr.tenant, queue)
+                    .map_or(current, |owners| {
+                        owners.client_of_share(owners.share_during(cdr.call.0..=cdr.id.0, client))
+                    });
+                if owner.is_none() {
+                    unowned.insert(queue.clone());
+                } else if owner == client && current != client {
+                    former.insert(queue.clone());
+                }
+            }
+            (cdr.unowned_queues, cdr.former_queues) = (Some(unowned), former);
         }
         let at = self.meta.now;
         let counted = |agent, fact| Counted {

@@ -18,6 +18,7 @@ use crate::state::engine::store::Writer;
 use crate::state::engine::table::Stored;
 use crate::state::{Of, State};
 use crate::statistics::counted::{Counted, CountedOutcome, OutcomeTally};
+use crate::statistics::shares::QueueOwners;
 use crate::statistics::tally::{Fact, FigureRow, Subject, Tally, interval_key, quarter_of};
 use crate::time::TimeMs;
 
@@ -66,8 +67,30 @@ impl Stored for Intervals {
 impl State {
     /// Counts a fact of `subject` that happened at `at`.
     pub(crate) fn count(&mut self, subject: Of<Subject>, at: TimeMs, fact: Fact) {
+        if let Some(share) = self.stored_share(&subject, QueueOwners::current_share) {
+            self.count(share, at, fact);
+        }
         self.figure_row(&subject).tally.note(fact);
         self.count_in_interval(subject, at, fact);
+    }
+
+    /// The owners of a queue that was moved or removed.
+    pub(crate) fn owners_of_queue(
+        &self,
+        tenant: &TenantId,
+        queue: &QueueName,
+    ) -> Option<&QueueOwners> {
+        self.sites.get(tenant)?.tenures.queue_owners.get(queue)
+    }
+
+    /// The second subject in which a queue's facts count, unless `select` picks the first owner's share.
+    fn stored_share(
+        &self,
+        (tenant, subject): &Of<Subject>,
+        select: impl FnOnce(&QueueOwners) -> usize,
+    ) -> Option<Of<Subject>> {
+        let share = select(self.owners_of_queue(tenant, subject.counted_queue()?)?);
+        (share > 0).then(|| (tenant.clone(), subject.share_subject(share)))
     }
 
     /// Leaves the live tally alone, whose growth the wallboard and metrics take for current traffic.
@@ -78,17 +101,23 @@ impl State {
 
     /// Applies a change to the live tally and to that of the current quarter.
     pub(crate) fn count_with(&mut self, subject: Of<Subject>, change: impl Fn(&mut Tally)) {
-        change(&mut self.figure_row(&subject).tally);
-        change(
-            self.intervals
-                .tallies
-                .entry((subject, quarter_of(self.meta.now)))
-                .or_default(),
-        );
+        let share = self.stored_share(&subject, QueueOwners::current_share);
+        for subject in share.into_iter().chain([subject]) {
+            change(&mut self.figure_row(&subject).tally);
+            change(
+                self.intervals
+                    .tallies
+                    .entry((subject, quarter_of(self.meta.now)))
+                    .or_default(),
+            );
+        }
     }
 
     /// Counts an outcome in the current quarter.
     pub(crate) fn count_outcome_now(&mut self, subject: Of<Subject>, name: &str) {
+        if let Some(share) = self.stored_share(&subject, QueueOwners::current_share) {
+            self.count_outcome_now(share, name);
+        }
         let changes = self
             .intervals
             .outcomes
@@ -136,9 +165,14 @@ impl State {
                     // Lists find the subjects by these rows.
                     self.figure_row(&subject);
                 }
-                let quarter = (subject, quarter_of(cdr.ended_at));
-                let changes = self.intervals.outcomes.entry(quarter).or_default();
-                *changes.entry(outcome.name.clone()).or_default() += change;
+                let share = self.stored_share(&subject, |owners| {
+                    owners.share_during(cdr.call.0..=cdr.id.0, cdr.client.as_ref())
+                });
+                for subject in share.into_iter().chain([subject]) {
+                    let quarter = (subject, quarter_of(cdr.ended_at));
+                    let changes = self.intervals.outcomes.entry(quarter).or_default();
+                    *changes.entry(outcome.name.clone()).or_default() += change;
+                }
             }
         }
     }

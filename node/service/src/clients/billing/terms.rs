@@ -17,6 +17,7 @@ use super::Month;
 /// of the time.
 #[derive(Deserialize)]
 struct Version {
+    version: u64,
     applied_at: TimeMs,
     site: Part,
 }
@@ -82,8 +83,9 @@ fn history(
         let Some(client) = client_of(&mut clients) else {
             continue;
         };
-        let terms = Terms::new(one.applied_at, client, (numbering, tariff))
+        let mut terms = Terms::new(one.applied_at, client, (numbering, tariff))
             .excluding(clients.into_values());
+        terms.version = one.version;
         if all.last().is_none_or(|last| !last.is_like(&terms)) {
             all.push(terms);
         }

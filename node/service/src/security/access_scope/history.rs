@@ -19,7 +19,9 @@ use strowger_core::site::Site;
 use strowger_core::state::State;
 use strowger_core::statistics::tally::Subject;
 use strowger_core::time::TimeMs;
+use strowger_statistics::shares::ClientShare;
 use strowger_statistics::visibility::{HiddenStatistics, Visibility};
+use strowger_statistics::{Of, channels};
 
 use super::{AccessScope, ClientPart};
 use crate::limits;
@@ -201,6 +203,17 @@ impl AccessScope {
         })
     }
 
+    /// True if a subject's interval statistics are in scope. A client keeps its share of its former queues.
+    pub fn sees_intervals(&self, state: &State, of: Of, name: &str) -> bool {
+        let had = |queue: &str| {
+            self.client_share(&Subject::Queue(queue.into()))
+                .is_some_and(|share| share.has_history())
+        };
+        self.sees_figures(state, of, name)
+            || of == Of::Queue && had(name)
+            || of == Of::Channel && had(channels::owner(name))
+    }
+
     /// True if a queue is in scope for the row with this id.
     pub fn had_queue(&self, queue: &QueueName, id: u64) -> bool {
         self.has_queue(queue) && self.sees_name_at(NameKind::Queue, queue.as_str(), id)
@@ -295,6 +308,13 @@ impl AccessScope {
 }
 
 impl Visibility for AccessScope {
+    fn client_share(&self, subject: &Subject) -> Option<ClientShare> {
+        let Self::Client(part) = self else {
+            return None;
+        };
+        ClientShare::of(&part.history.tenures, &part.name, subject)
+    }
+
     fn hidden_statistics(&self, subject: &Subject) -> Option<HiddenStatistics> {
         let (history, kind, name) = (
             self.history()?,

@@ -261,7 +261,9 @@ impl AccessScope {
             Subject::Agent(agent) | Subject::ChannelAgent(_, agent) => {
                 self.sees(state, Thing::Agent(agent.as_str()))
             }
-            Subject::Tier(_) | Subject::Ivr(_) | Subject::Client(_) => self.is_everything(),
+            Subject::Tier(_) | Subject::Ivr(_) | Subject::QueueShare(_) | Subject::Client(_) => {
+                self.is_everything()
+            }
         }
     }
 
