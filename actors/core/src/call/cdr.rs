@@ -433,6 +433,17 @@ impl CdrRow {
             });
             outcomes.push(new);
         }
+        // An agent who repeats the whole call's outcome only confirms it, unless the agent joined later.
+        if let Some(whole) = outcomes
+            .iter()
+            .copied()
+            .find(|one| one.credited_to.is_some())
+        {
+            let is_covered = |agent: &AgentId| self.attribution().joined_before(agent, whole.at);
+            outcomes.retain(|one| {
+                one.name != whole.name || !one.agent.as_ref().is_some_and(is_covered)
+            });
+        }
         outcomes
     }
 

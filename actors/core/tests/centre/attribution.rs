@@ -418,3 +418,18 @@ fn a_call_keeps_its_outcome_when_its_queue_moves() {
         assert_eq!(shares(&world), [1, u64::from(owner.is_some())]);
     }
 }
+
+#[test]
+fn repeating_an_api_outcome_is_not_billed_twice() {
+    for is_campaign in [false, true] {
+        let mut world = world_with(|_, _| {});
+        let (call, customer, amy) = connect(&mut world, is_campaign);
+        hand_to_dan(&mut world, call, amy, Handover::Desktop);
+        set_outcome(&mut world, call, None, "order");
+        set_outcome(&mut world, call, Some("amy"), "order");
+        hangs_up(&mut world, call, customer);
+        assert_eq!(orders(&world), (1, 1));
+        set_outcome(&mut world, call, Some("dan"), "later");
+        assert_eq!(orders(&world), (1, 1));
+    }
+}
