@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use strowger_core::acd::agent::AgentState;
 use strowger_core::call::LegRole;
+use strowger_core::crm::case::{CaseOwner, NewCase};
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::limits::OUTCOME_WAIT_MS;
 use strowger_core::outbound::task::read_opt_out;
@@ -24,7 +25,7 @@ use crate::harness::{World, tenant};
 use crate::recording_policy::answer_all;
 use crate::statistics::set_outcome;
 use crate::transfer::{hangs_up, refer, talk};
-use crate::{agentless, join, reviews, statements, tasks};
+use crate::{agentless, cases, join, reviews, statements, tasks};
 
 const CUSTOMER: &str = "+861062345678";
 
@@ -431,5 +432,27 @@ fn repeating_an_api_outcome_is_not_billed_twice() {
         assert_eq!(orders(&world), (1, 1));
         set_outcome(&mut world, call, Some("dan"), "later");
         assert_eq!(orders(&world), (1, 1));
+    }
+}
+
+#[test]
+fn a_case_taken_by_another_clients_agent_goes_to_the_calls_queue() {
+    for is_campaign in [false, true] {
+        let mut world = world_with(|_, _| {});
+        let (call, customer, amy) = connect(&mut world, is_campaign);
+        hand_to_dan(&mut world, call, amy, Handover::Desktop);
+        hangs_up(&mut world, call, customer);
+        for (agent, owner) in [
+            ("dan", CaseOwner::Queue("support".into())),
+            ("amy", CaseOwner::Agent("amy".into())),
+        ] {
+            let new = NewCase {
+                call: Some(call),
+                agent: Some(agent.into()),
+                ..NewCase::of("complaint".into())
+            };
+            let id = cases::open(&mut world, new);
+            assert_eq!(cases::case(&world, id).content.owner, Some(owner));
+        }
     }
 }

@@ -178,7 +178,14 @@ impl State {
         let client = new.client.or(of_call.client).or(of_customer);
         let owner = match new.owner {
             Some(owner) => Some(known_owner(site, owner)?),
-            None => first_owner(site, spec, new.agent.as_ref(), of_call.queue.as_ref()),
+            None => new
+                .call
+                .zip(client.as_ref())
+                .filter(|_| self.has_level(3))
+                .and_then(|(call, client)| {
+                    self.owner_within_client(rows, (site, spec), (call, new.agent.as_ref()), client)
+                })
+                .or_else(|| first_owner(site, spec, new.agent.as_ref(), of_call.queue.as_ref())),
         };
         ahead("the date", new.due, now)?;
         ahead("the time of the call back", new.call_back, now)?;
@@ -289,6 +296,30 @@ impl State {
             before: Some(before),
             after: case,
         })
+    }
+
+    /// The first owner of a call's case, skipping an agent or queue that serves only other clients and cannot see it.
+    fn owner_within_client(
+        &self,
+        rows: &dyn Rows,
+        (site, spec): (&Site, &CaseSpec),
+        (call, agent): (CallId, Option<&AgentId>),
+        client: &ClientName,
+    ) -> Option<CaseOwner> {
+        let serves =
+            |queue: &QueueName| site.client_of_queue(queue).is_none_or(|own| own == client);
+        let agent = agent.filter(|id| {
+            site.agents
+                .get(*id)
+                .is_some_and(|one| one.queues.is_empty() || one.queues.iter().any(serves))
+        });
+        let cdr = self.ended_call(rows, call);
+        let attribution = match &cdr {
+            Some(cdr) => cdr.attribution(),
+            None => self.calls.get(&call)?.attribution(),
+        };
+        let queue = attribution.queues().find(|queue| serves(queue));
+        first_owner(site, spec, agent, queue)
     }
 
     /// Gives a case another state. One that is opened again has dates as a new one, unless its own are still to
