@@ -7,7 +7,7 @@ use strowger_core::call::LegRole;
 use strowger_core::crm::case::{CaseOwner, NewCase};
 use strowger_core::ids::{CallId, LegId};
 use strowger_core::limits::OUTCOME_WAIT_MS;
-use strowger_core::outbound::task::read_opt_out;
+use strowger_core::outbound::task::{dnc_entries, read_opt_out};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::quality::Contact;
 use strowger_core::quality::scorecard::SamplingRule;
@@ -455,4 +455,26 @@ fn a_case_taken_by_another_clients_agent_goes_to_the_calls_queue() {
             assert_eq!(cases::case(&world, id).content.owner, Some(owner));
         }
     }
+}
+
+#[test]
+fn an_opt_out_in_another_clients_queue_follows_the_campaign() {
+    let mut world = world_with(|site, _| {
+        for client in site.clients.values_mut() {
+            client.own_dnc = true;
+        }
+    });
+    let (call, customer, amy) = connect(&mut world, true);
+    refer(&mut world, call, amy, "4009");
+    answer_all(&mut world, call);
+    hangs_up(&mut world, call, customer);
+    assert!(world.cdr(call).attribution().has_queue("sales"));
+    set_outcome(&mut world, call, Some("dan"), "no interest");
+    let entries = dnc_entries(
+        &world.copy.rows,
+        &tenant(),
+        CUSTOMER.parse().expect("a number"),
+    );
+    let lists: Vec<_> = entries.into_iter().map(|entry| entry.client).collect();
+    assert_eq!(lists, [Some("acme".into())]);
 }

@@ -69,14 +69,21 @@ impl State {
     }
 
     /// The DNC list that takes an opt-out made in this call; `None` is the global one, which also
-    /// takes those of calls that involve two clients.
+    /// takes those of calls that involve two clients. A campaign call's opt-out always follows the campaign's client.
     pub fn dnc_list_of_call(
         &self,
         rows: &(impl RowsRead + ?Sized),
         tenant: &TenantId,
         call: CallId,
     ) -> Option<ClientName> {
-        let client = self.talk_client(rows, tenant, (call, None));
+        let campaign_client = || match self.calls.get(&call) {
+            Some(live) => live.task.as_ref().and(live.client.clone()),
+            None => self
+                .ended_call(rows, call)
+                .and_then(|cdr| cdr.task.and(cdr.client)),
+        };
+        let client = self.has_level(3).then(campaign_client).flatten();
+        let client = client.or_else(|| self.talk_client(rows, tenant, (call, None)));
         let list = self.site(tenant)?.dnc_list(client.as_ref())?;
         let billed = match self.calls.get(&call) {
             Some(live) => live.client.clone(),
