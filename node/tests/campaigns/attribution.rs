@@ -2,12 +2,12 @@
 
 use serde_json::json;
 use strowger_core::call::{Cause, LegRole};
-use strowger_core::ids::CallId;
+use strowger_core::ids::{CallId, LegId};
 use strowger_core::state::command::Observation;
 
 use super::exchange_with;
 use crate::access::answered;
-use crate::text_at;
+use crate::{Bench, text_at};
 
 /// Acme's campaign is staffed by `main`, which has no client.
 const CLIENTS: &str = r#"client = "acme"
@@ -24,9 +24,8 @@ name = "sales"
 client = "zeta"
 "#;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_campaign_call_reaches_its_supervisors_and_client() {
-    let bench = exchange_with(CLIENTS).await;
+/// Returns d1's campaign call, with the customer's leg and the agent's.
+async fn connect(bench: &Bench) -> (CallId, [LegId; 2]) {
     let task = json!({"campaign": "heat-pump-check", "number": "+493012345600"});
     let (status, _, text) = bench.ask("POST", "/v1/tasks", Some(&task)).await;
     assert_eq!(status, 200, "{text}");
@@ -37,6 +36,25 @@ async fn a_campaign_call_reaches_its_supervisors_and_client() {
     bench.observe(call, vec![answered(agent)]).await;
     let customer = bench.leg(call, |role| matches!(role, LegRole::Trunk(..)));
     bench.observe(call, vec![answered(customer)]).await;
+    (call, [customer, agent])
+}
+
+async fn hang_up<const N: usize>(bench: &Bench, call: CallId, legs: [LegId; N]) {
+    let ends = legs.map(|leg| Observation::LegEnded {
+        leg,
+        sip_call_id: "x".to_owned(),
+        cause: Cause::NORMAL,
+        forward: Vec::new(),
+        other_than: None,
+        quality: None,
+    });
+    bench.observe(call, ends.into()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_campaign_call_reaches_its_supervisors_and_client() {
+    let bench = exchange_with(CLIENTS).await;
+    let (call, legs) = connect(&bench).await;
 
     let supervisor = bench
         .token(json!({"role": "supervisor", "name": "main", "queues": ["main"]}))
@@ -47,15 +65,7 @@ async fn a_campaign_call_reaches_its_supervisors_and_client() {
         .status(&supervisor, "POST", "/v1/commands", &outcome)
         .await;
     assert_eq!(status, 200, "{code}");
-    let ends = [customer, agent].map(|leg| Observation::LegEnded {
-        leg,
-        sip_call_id: "x".to_owned(),
-        cause: Cause::NORMAL,
-        forward: Vec::new(),
-        other_than: None,
-        quality: None,
-    });
-    bench.observe(call, ends.into()).await;
+    hang_up(&bench, call, legs).await;
 
     for (mut scope, is_seen) in [
         (json!({"name": "a", "queues": ["main"]}), true),
@@ -82,5 +92,43 @@ async fn a_campaign_call_reaches_its_supervisors_and_client() {
         let (_, _, found) = bench.ask("GET", path, None).await;
         assert!(found.contains("appointment"), "{path}: {found}");
     }
+    bench.context.stop.cancel();
+}
+
+const COLLEAGUE: &str = r#"[[extension]]
+range = "1051"
+contact = "sip:1051@127.0.0.60:6060"
+qualify_s = 0
+[[agent]]
+id = "d2"
+extension = "1051"
+queues = ["main"]
+signed_in = true
+"#;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_receivers_history_shows_the_customers_number() {
+    let bench = exchange_with(COLLEAGUE).await;
+    let (call, [customer, agent]) = connect(&bench).await;
+    let caller = bench.token(json!({"role": "agent", "agent": "d1"})).await;
+    let transfer =
+        json!({"id": "2", "type": "call_transfer", "call": call.to_string(), "to": "1051"});
+    let (status, code) = bench
+        .status(&caller, "POST", "/v1/commands", &transfer)
+        .await;
+    assert_eq!(status, 200, "{code}");
+    let leg = bench.leg(call, |role| {
+        *role == LegRole::Extension("1051".into()) || *role == LegRole::Agent("d2".into())
+    });
+    bench.observe(call, vec![answered(leg)]).await;
+    hang_up(&bench, call, [agent, customer, leg]).await;
+    let receiver = bench.token(json!({"role": "agent", "agent": "d2"})).await;
+    let (_, history, text) = bench
+        .ask_as(Some(&receiver), "GET", "/v1/desk/history", None)
+        .await;
+    assert!(
+        text_at(&history, "/calls/0/number").ends_with("5600"),
+        "{text}"
+    );
     bench.context.stop.cancel();
 }

@@ -7,6 +7,7 @@ use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::ids::{AgentId, Extension};
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
+use strowger_core::statistics::tally::Fact;
 use strowger_core::time::TimeMs;
 
 use crate::call::cdr_search::{Filter, Order, Search};
@@ -96,10 +97,17 @@ impl Viewer<'_> {
             .site
             .extensions
             .contains_key(&Extension::from(cdr.from.as_str()));
+        // The receiver of an outbound call talks to the callee, not to the colleague who dialled.
+        let is_outbound = cdr.task.is_some()
+            || cdr
+                .counted
+                .iter()
+                .any(|one| matches!(one.fact, Fact::Outbound { .. }));
+        let remote = if is_outbound { Some(&cdr.to) } else { caller };
         let (kind, number, talk_ms) = match connected {
             _ if cdr.callback.is_some() => ("out", caller, cdr.talk_ms),
-            Some(talk_ms) => ("in", caller, talk_ms),
-            None if !received.is_empty() => ("missed", caller, 0),
+            Some(talk_ms) => ("in", remote, talk_ms),
+            None if !received.is_empty() => ("missed", remote, 0),
             None if is_ours => ("out", Some(&cdr.to), cdr.talk_ms),
             None => ("in", caller, cdr.talk_ms),
         };
