@@ -13,6 +13,12 @@ pub struct ErasureWish {
     pub customer: Option<String>,
     /// Phone number, in E.164 or national format, or an e-mail address.
     pub number: Option<String>,
+    /// Erases only the rows of `number` that are linked to no customer, even if a customer has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unlinked: Option<bool>,
+    /// Confines `unlinked` to one client's rows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client: Option<String>,
     /// Proceed even if the person has open items.
     pub sure: bool,
 }
@@ -46,7 +52,7 @@ pub struct Erasure {
     pub nodes: Vec<ErasureNode>,
     /// Backups that still contain the person's data, oldest first.
     pub backups: Vec<ErasureBackup>,
-    /// Locations that need manual erasure. Returned only in response to the erasure request.
+    /// Locations that need manual erasure. Only the response to the erasure request names numbers and addresses.
     pub elsewhere: Vec<String>,
     /// The rows erased so far. Empty before feature level 3.
     pub tables: Vec<ErasedTable>,

@@ -12,8 +12,9 @@ use strowger_core::cluster::meta::{META_KEY, MetaRow};
 use strowger_core::conversation::ConversationRow;
 use strowger_core::conversation::read::emails;
 use strowger_core::crm::erasure::OriginalErasure;
-use strowger_core::crm::{Customer, EraseWish, ErasureRow, Mark, Version, Versioned, keys};
-use strowger_core::ids::{CustomerId, ErasureId, Extension, TenantId};
+use strowger_core::crm::sharing::{SharedAddresses, own_addresses};
+use strowger_core::crm::{Case, Customer, EraseWish, ErasureRow, Mark, Version, Versioned, keys};
+use strowger_core::ids::{ClientName, CustomerId, ErasureId, Extension, TenantId};
 use strowger_core::limits::ERASURES;
 use strowger_core::number::E164;
 use strowger_core::outbound::recipient::EMAIL;
@@ -53,17 +54,22 @@ enum Subject {
     Customer(CustomerId),
     Number(E164),
     Email(String),
+    /// The unlinked rows of a number or address, in one client or in all.
+    Unlinked(String, Option<ClientName>),
 }
 
 /// Searches the restored rows for erased people.
 pub(crate) struct Search<'a> {
     later: &'a Later,
     keys: BTreeMap<TenantId, MarksKey>,
-    erasures: BTreeMap<Mark, ErasureId>,
+    /// The last erasure with each mark, by the client that it was confined to.
+    erasures: BTreeMap<Mark, BTreeMap<Option<ClientName>, ErasureId>>,
     sites: BTreeMap<TenantId, Arc<Site>>,
     found: BTreeMap<ErasureId, BTreeSet<Subject>>,
-    /// Erased numbers that belong to a customer in the restored rows. They can only be erased with that customer.
-    owned: BTreeSet<Subject>,
+    /// Erased addresses that belong to a customer in the restored rows. They are only erased with that customer.
+    owned: BTreeMap<ErasureId, BTreeSet<Subject>>,
+    /// The addresses of each erased customer that the erasure covered in part, or not at all.
+    shared: BTreeMap<(ErasureId, Subject), SharedAddresses>,
     /// Such customers who still exist in the later state, and so are somebody else.
     conflicts: BTreeMap<ErasureId, CustomerId>,
     /// Erasures in the restored rows that count towards the limit.
@@ -78,17 +84,23 @@ impl<'a> Search<'a> {
             let sealed = vault.reseal(old_key?, tenant, &marks_secret(), sealed)?;
             Some((tenant.clone(), vault.open_marks_key(tenant, &sealed)?))
         });
-        let marks = later
-            .erasures
-            .values()
-            .flat_map(|row| row.marks.iter().map(|mark| (*mark, row.id)));
+        let mut erasures: BTreeMap<Mark, BTreeMap<_, _>> = BTreeMap::new();
+        for row in later.erasures.values() {
+            for mark in &row.marks {
+                erasures
+                    .entry(*mark)
+                    .or_default()
+                    .insert(row.client.clone(), row.id);
+            }
+        }
         Self {
             later,
             keys: keys.collect(),
-            erasures: marks.collect(),
+            erasures,
             sites: BTreeMap::new(),
             found: BTreeMap::new(),
-            owned: BTreeSet::new(),
+            owned: BTreeMap::new(),
+            shared: BTreeMap::new(),
             conflicts: BTreeMap::new(),
             pending: 0,
             keeps_origin: false,
@@ -110,12 +122,30 @@ impl<'a> Search<'a> {
             Table::Customer => self.customer(key, &decode_row(value)?),
             Table::Conversation | Table::ClosedConversation => {
                 let row: ConversationRow = decode_row(value)?;
-                self.addresses(&row.tenant, &[&row.party.address, &row.party.claimed]);
+                self.addresses(
+                    &row.tenant,
+                    row.client.as_ref(),
+                    &[&row.party.address, &row.party.claimed],
+                );
             }
             Table::Task => {
-                let row = decode_row::<Task>(value).filter(|row| row.customer.is_none())?;
-                self.add(&row.tenant, Subject::Number(row.number));
-                self.addresses(&row.tenant, &[row.data.values.get(EMAIL)?.as_str()]);
+                let row = decode_row::<Task>(value)?;
+                let site = Arc::clone(self.sites.get(&row.tenant)?);
+                let client = site
+                    .campaign(&row.campaign)
+                    .and_then(|spec| site.client_of_campaign(spec));
+                let email = row.data.values.get(EMAIL).map_or("", String::as_str);
+                if row.customer.is_none() {
+                    self.addresses(&row.tenant, client, &[&row.number.to_string(), email]);
+                }
+            }
+            Table::Case => {
+                let row = decode_row::<Case>(value).filter(|row| row.content.customer.is_none())?;
+                self.addresses(
+                    &row.tenant,
+                    row.content.client.as_ref(),
+                    &[&row.content.number?.to_string()],
+                );
             }
             // Undoing an import could bring back a version that it overwrote.
             Table::History => {
@@ -125,31 +155,40 @@ impl<'a> Search<'a> {
                 let tenant = self.keys.keys().next()?.clone();
                 let numbers = profile.numbers.iter().copied().map(Subject::Number);
                 for subject in numbers.chain(emails(&profile).into_iter().map(Subject::Email)) {
-                    self.add(&tenant, subject);
+                    self.add(&tenant, &subject);
                 }
             }
             Table::Cdr => {
                 let row: CdrRow = decode_row(value)?;
-                self.addresses(&row.tenant, &[row.outside()]);
+                self.addresses(&row.tenant, row.client.as_ref(), &[row.outside()]);
             }
             // The restore turns it into a CDR.
             Table::Call => {
                 let row: CallRow = decode_row(value)?;
-                self.addresses(&row.tenant, &[&row.from.number, &row.to]);
+                self.addresses(
+                    &row.tenant,
+                    row.client.as_ref(),
+                    &[&row.from.number, &row.to],
+                );
                 for leg in &row.legs {
                     if let LegRole::Trunk(_, number) = &leg.role {
-                        self.addresses(&row.tenant, &[number.as_str()]);
+                        self.addresses(&row.tenant, row.client.as_ref(), &[number.as_str()]);
                     }
                 }
             }
             Table::Callback => {
                 let row: CallbackRow = decode_row(value)?;
-                self.addresses(&row.tenant, &[&row.from.number]);
+                let client = self
+                    .sites
+                    .get(&row.tenant)?
+                    .client_of_queue(&row.queue)
+                    .cloned();
+                self.addresses(&row.tenant, client.as_ref(), &[&row.from.number]);
             }
             // Recordings and voicemail can outlive their CDR.
             Table::Recording => {
                 let row: RecordingRow = decode_row(value)?;
-                self.addresses(&row.tenant, &[&row.from, &row.to]);
+                self.addresses(&row.tenant, row.client.as_ref(), &[&row.from, &row.to]);
             }
             _ => {}
         }
@@ -158,54 +197,116 @@ impl<'a> Search<'a> {
 
     fn customer(&mut self, key: &[u8], row: &Customer) {
         let customer = Subject::Customer(row.profile.id.clone());
-        let mut erasure = self.erasure_of(&row.tenant, &customer);
+        let mut erasure = self
+            .erasures_of(&row.tenant, &customer)
+            .into_iter()
+            .max_by_key(|one| one.id);
         for number in row.profile.numbers.iter().copied().map(Subject::Number) {
-            let Some(id) = self.erasure_of(&row.tenant, &number) else {
-                continue;
-            };
-            self.owned.insert(number);
-            match erasure {
-                Some(_) => {}
-                None if self.later.has_customer(key) => {
-                    drop(self.conflicts.insert(id, row.profile.id.clone()))
+            for one in self.erasures_of(&row.tenant, &number) {
+                // From level 3, a number is erased again despite a holder of another erasure or client.
+                let is_unrelated = erasure.map_or(!row.is_known_to(one.client.as_ref()), |own| {
+                    own.id != one.id
+                });
+                if self.keeps_origin && is_unrelated {
+                    continue;
                 }
-                // The customer was removed, and then erased by number.
-                None => erasure = Some(id),
+                self.owned.entry(one.id).or_default().insert(number.clone());
+                match erasure {
+                    Some(_) => {}
+                    None if self.later.has_customer(key) => {
+                        drop(self.conflicts.insert(one.id, row.profile.id.clone()))
+                    }
+                    // The customer was removed, and then erased by number.
+                    None => erasure = Some(one),
+                }
             }
         }
-        if let Some(id) = erasure {
-            self.found.entry(id).or_default().insert(customer);
+        let Some(erasure) = erasure else { return };
+        if self.keeps_origin {
+            let shared = self.shared_in(erasure, row);
+            for (address, clients) in &shared {
+                let covered = clients
+                    .iter()
+                    .map(|client| Subject::Unlinked(address.clone(), Some(client.clone())));
+                self.owned.entry(erasure.id).or_default().extend(covered);
+            }
+            self.shared.insert((erasure.id, customer.clone()), shared);
         }
+        self.found.entry(erasure.id).or_default().insert(customer);
     }
 
-    fn addresses(&mut self, tenant: &TenantId, addresses: &[&str]) {
+    /// Reads an erasure's scope from its marks. Those who shared an address then may be missing from the restored rows.
+    fn shared_in(&self, erasure: &ErasureRow, row: &Customer) -> SharedAddresses {
+        let covers = |subject: Subject| {
+            self.mark(&row.tenant, &subject)
+                .is_some_and(|mark| erasure.marks.contains(&mark))
+        };
+        let mut shared = SharedAddresses::new();
+        for address in own_addresses(&row.profile) {
+            if !covers(Subject::at(&address)) {
+                let site = self.sites.get(&row.tenant);
+                let clients = site
+                    .into_iter()
+                    .flat_map(|site| site.clients.keys())
+                    .chain(&erasure.client);
+                let clients = clients.filter(|client| {
+                    covers(Subject::Unlinked(
+                        address.clone(),
+                        Some(ClientName::clone(client)),
+                    ))
+                });
+                shared.insert(address.clone(), clients.cloned().collect());
+            }
+        }
+        shared
+    }
+
+    fn addresses(&mut self, tenant: &TenantId, client: Option<&ClientName>, addresses: &[&str]) {
         for address in addresses {
-            if address.contains('@') {
-                self.add(tenant, Subject::Email(address.to_lowercase()));
-            } else if let Some(number) = self
-                .sites
-                .get(tenant)
-                .and_then(|site| numbering::e164(&site.numbering, address))
-            {
-                self.add(tenant, Subject::Number(number));
+            let address = match address.contains('@') {
+                true => Some(address.to_lowercase()),
+                false => self
+                    .sites
+                    .get(tenant)
+                    .and_then(|site| Some(numbering::e164(&site.numbering, address)?.to_string())),
+            };
+            let Some(address) = address else { continue };
+            self.add(tenant, &Subject::at(&address));
+            self.add(tenant, &Subject::Unlinked(address.clone(), None));
+            if client.is_some() {
+                self.add(tenant, &Subject::Unlinked(address, client.cloned()));
             }
         }
     }
 
-    fn add(&mut self, tenant: &TenantId, subject: Subject) {
-        if let Some(id) = self.erasure_of(tenant, &subject) {
-            self.found.entry(id).or_default().insert(subject);
+    fn add(&mut self, tenant: &TenantId, subject: &Subject) {
+        for erasure in self.erasures_of(tenant, subject) {
+            self.found
+                .entry(erasure.id)
+                .or_default()
+                .insert(subject.clone());
         }
     }
 
-    fn erasure_of(&self, tenant: &TenantId, subject: &Subject) -> Option<ErasureId> {
+    fn erasures_of(&self, tenant: &TenantId, subject: &Subject) -> Vec<&'a ErasureRow> {
+        let later = self.later;
+        let ids = self
+            .mark(tenant, subject)
+            .and_then(|mark| self.erasures.get(&mark));
+        ids.into_iter()
+            .flat_map(BTreeMap::values)
+            .filter_map(|id| later.erasures.get(id))
+            .collect()
+    }
+
+    fn mark(&self, tenant: &TenantId, subject: &Subject) -> Option<Mark> {
         let key = self.keys.get(tenant)?;
-        let mark = match subject {
+        Some(match subject {
             Subject::Customer(id) => key.of_customer(id),
             Subject::Number(number) => key.of_number(*number),
             Subject::Email(address) => key.of_email(address),
-        };
-        self.erasures.get(&mark).copied()
+            Subject::Unlinked(address, client) => key.of_unlinked(address, client.as_ref()),
+        })
     }
 
     /// Adds the commands and rows that repeat the erasures, and returns how many need no operator.
@@ -221,13 +322,20 @@ impl<'a> Search<'a> {
         }
         let mut kept = 0;
         for (number, row) in (0..).zip(self.later.erasures.values()) {
-            let subjects = &self.found.remove(&row.id).unwrap_or_default() - &self.owned;
+            let mut subjects = &self.found.remove(&row.id).unwrap_or_default()
+                - &self.owned.remove(&row.id).unwrap_or_default();
+            let wanted = subjects.len();
+            subjects
+                .retain(|subject| self.keeps_origin || !matches!(subject, Subject::Unlinked(..)));
             let has_room = self.pending + subjects.len() <= ERASURES;
             let obstacle = match self.conflicts.get(&row.id) {
                 _ if !self.keys.contains_key(&row.tenant) => {
                     Some("it needs the backup key".to_owned())
                 }
                 _ if !has_room => Some(format!("at most {ERASURES} can be pending")),
+                _ if subjects.len() < wanted => {
+                    Some("unlinked rows need feature level 3".to_owned())
+                }
                 Some(owner) => Some(format!(
                     "its number belongs to the customer {} in the restored data",
                     printable(owner.as_str())
@@ -256,9 +364,16 @@ impl<'a> Search<'a> {
             }
             for subject in subjects.into_iter().filter(|_| has_room) {
                 self.pending += 1;
+                let shared = self
+                    .shared
+                    .remove(&(row.id, subject.clone()))
+                    .unwrap_or_default();
                 carried.add_change(
                     &row.tenant,
-                    CrmChange::Erase(subject.wish(row, self.keeps_origin)),
+                    CrmChange::Erase(EraseWish {
+                        shared,
+                        ..subject.wish(row, self.keeps_origin)
+                    }),
                 );
             }
             kept += usize::from(obstacle.is_none());
@@ -275,6 +390,13 @@ impl<'a> Search<'a> {
 }
 
 impl Subject {
+    /// For a number (E.164) or an e-mail address.
+    fn at(address: &str) -> Self {
+        address
+            .parse()
+            .map_or_else(|_| Self::Email(address.to_owned()), Self::Number)
+    }
+
     fn wish(self, erasure: &ErasureRow, keeps_origin: bool) -> EraseWish {
         let original = OriginalErasure {
             id: erasure.original_id.unwrap_or(erasure.id),
@@ -285,12 +407,21 @@ impl Subject {
         let mut wish = EraseWish {
             marks: erasure.marks.clone(),
             original: keeps_origin.then(|| Box::new(original)),
+            manual_actions: if keeps_origin {
+                erasure.manual_actions.clone()
+            } else {
+                Vec::new()
+            },
             ..EraseWish::default()
         };
         match self {
             Self::Customer(id) => wish.customer = Some(id),
             Self::Number(number) => wish.number = Some(number),
             Self::Email(address) => wish.email = Some(address),
+            Self::Unlinked(address, client) => {
+                wish = Self::at(&address).wish(erasure, keeps_origin);
+                (wish.is_unlinked, wish.client) = (true, client);
+            }
         }
         wish
     }
@@ -366,6 +497,52 @@ mod tests {
         assert_eq!(
             Vec::from_iter(carried.rows.iter().map(|row| row.0)),
             [Table::Secret, Table::Erased]
+        );
+    }
+
+    #[test]
+    fn a_shared_number_is_erased_again_only_where_it_was() {
+        let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
+        let (mut later, key) = (Later::after(1), MarksKey([7; 32]));
+        let (tenant, address) = (TenantId::from("t"), number(1).to_string());
+        let [acme, beta] = ["acme", "beta"].map(ClientName::from);
+        later
+            .keys
+            .insert(tenant.clone(), vault.seal_marks_key(&tenant, &key));
+        for (index, client) in [(2, &acme), (3, &beta)] {
+            let mut marks = vec![key.of_unlinked(&address, Some(client))];
+            marks.extend((index == 2).then(|| key.of_customer(&"erased".into())));
+            let row = json!({
+                "id": ErasureId::from_parts(index, 0), "tenant": "t", "asked_at": 0, "by": "", "marks": marks, "client": client,
+            });
+            let row: ErasureRow = serde_json::from_value(row).expect("an erasure");
+            later.note(Table::Erased, b"", &encode_row(&row));
+        }
+        let mut search = Search::new(&later, &vault, SealKey::parse(&vault.export_key()).as_ref());
+        search.keeps_origin = true;
+        search.sites.insert(tenant.clone(), Arc::default());
+        for id in ["erased", "relative"] {
+            search.visit(Table::Customer, id.as_bytes(), &customer(id, number(1)));
+        }
+        for client in [None, Some(&acme), Some(&beta)] {
+            search.addresses(&tenant, client, &[&address]);
+        }
+        let mut carried = Carried::default();
+        assert_eq!(search.finish(&vault, &mut carried), 2);
+        let scopes = carried.commands.into_iter().map(|command| match command {
+            Command::Crm {
+                change: CrmChange::Erase(wish),
+                ..
+            } => (wish.shared, wish.is_unlinked, wish.client),
+            other => panic!("{other:?}"),
+        });
+        let partly = SharedAddresses::from([(address, [acme].into())]);
+        assert_eq!(
+            Vec::from_iter(scopes),
+            [
+                (partly, false, None),
+                (SharedAddresses::new(), true, Some(beta))
+            ]
         );
     }
 }

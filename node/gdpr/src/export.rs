@@ -20,6 +20,7 @@ use strowger_core::call::cdr::CdrRow;
 use strowger_core::conversation::sms::SmsPartsRow;
 use strowger_core::conversation::{AttachmentRow, ConversationRow, read};
 use strowger_core::crm::case::case_key;
+use strowger_core::crm::event_links::OTHER_CUSTOMERS;
 use strowger_core::crm::history::versions;
 use strowger_core::crm::personal_data::Trace;
 use strowger_core::crm::record::records_of;
@@ -27,6 +28,7 @@ use strowger_core::crm::rules::customers::read_customer;
 use strowger_core::crm::{Case, HistoryOf, Interaction, Record, keys};
 use strowger_core::encoding::retold;
 use strowger_core::ids::{CustomerId, MailboxName, RecordingId};
+use strowger_core::operations::dead_letter::{DeadLetterRow, Delivery};
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::quality::Contact;
 use strowger_core::quality::store::reviews_of;
@@ -35,7 +37,7 @@ use strowger_core::scan::scan_all;
 use strowger_core::security::access::AuditRow;
 use strowger_core::security::spending::SpendingRow;
 use strowger_core::site::MailboxOwner;
-use strowger_core::state::decode_row;
+use strowger_core::state::{decode_row, encode_row};
 use strowger_core::tables::conversations::CONVERSATION;
 use strowger_core::tables::{self, PersonalData, RowRef};
 use strowger_core::time::TimeMs;
@@ -429,7 +431,7 @@ impl<'a> Dossier<'a> {
             ("refused", _) => self
                 .found_in::<SpendingRow>(Table::Spending)
                 .flat_map(|row| row.hits)
-                .filter(|hit| self.subject.person.has(&hit.to))
+                .filter(|hit| self.subject.traces().has(&hit.to))
                 .try_for_each(|hit| give(json!({ "at": hit.at.rfc3339(), "to": hit.to }))),
             ("customer", Some(id)) => read_customer(rows, tenant, id)
                 .map_or(Ok(()), |card| give(value(&view::crm::customer(&card)))),
@@ -459,7 +461,10 @@ impl<'a> Dossier<'a> {
             Table::Task => value(&view::outbound::tasks::task(&decode_row(stored)?)),
             Table::OptOut => value(&view::outbound::tasks::opt_out(&decode_row(stored)?)),
             Table::Blocklist => value(&view::pbx::blocklist::blocked_caller(&decode_row(stored)?)),
-            Table::Event => value(&view::operations::event(key, decode_row(stored)?)?),
+            Table::Event => value(&view::operations::event(
+                key,
+                self.subject.traces().disclosed_event(rows, key, stored)?,
+            )?),
             Table::Case => {
                 let case: Case = decode_row(stored)?;
                 let mut told = value(&view::crm::case(rows, &self.subject.site, &case));
@@ -508,6 +513,14 @@ impl<'a> Dossier<'a> {
                     "at": row.since.rfc3339(), "kind": "place in a queue", "queue": row.queue, "from": row.number,
                     "until": row.until.rfc3339(),
                 })
+            }
+            Table::DeadLetter => {
+                let mut row: DeadLetterRow = decode_row(stored)?;
+                if let Delivery::Event { event, .. } = &mut row.delivery {
+                    event.fields.retain(|(name, _)| name != OTHER_CUSTOMERS);
+                }
+                Some(self.erasable_texts(table, key, &encode_row(&row)))
+                    .filter(|entry| entry["data"] != json!([]))?
             }
             _ => self.erasable_texts(table, key, stored),
         })

@@ -13,6 +13,7 @@
 mod conversations;
 pub mod export;
 pub mod limits;
+pub mod manual_actions;
 mod page;
 pub mod report_files;
 pub mod search;

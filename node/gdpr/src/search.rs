@@ -208,6 +208,7 @@ mod tests {
             tables: Default::default(),
             client: None,
             original_id: None,
+            manual_actions: Vec::new(),
             held: Vec::new(),
             gone_at: None,
             index: 0,

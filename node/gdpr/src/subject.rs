@@ -6,6 +6,7 @@ use strowger_core::conversation::ConversationRow;
 use strowger_core::conversation::read::{conversation, customers_at};
 use strowger_core::crm::ownership::own_emails;
 use strowger_core::crm::personal_data::Traces;
+use strowger_core::crm::sharing::{SharedAddresses, unambiguous_clients};
 use strowger_core::crm::{Customer, Person, keys};
 use strowger_core::ids::TenantId;
 use strowger_core::limits::CUSTOMERS_PER_NUMBER;
@@ -49,24 +50,32 @@ pub fn conversations_of(rows: &dyn RowsRead, person: &Traces<'_>) -> Vec<Convers
 }
 
 /// The shared addresses that the e-mail index cannot reveal. A site with only web chat has no such index.
-pub fn unindexed_shared_emails(rows: &dyn RowsRead, customer: &Customer) -> Vec<String> {
+pub fn unindexed_shared_emails(
+    rows: &dyn RowsRead,
+    site: &Site,
+    customer: &Customer,
+) -> SharedAddresses {
     let (tenant, id) = (&customer.tenant, &customer.profile.id);
-    let is_shared = |address: &String| {
-        let indexed = customers_at(rows, tenant, address);
+    let sharing = |address: String| {
+        let indexed = customers_at(rows, tenant, &address);
         if indexed.len() < CUSTOMERS_PER_NUMBER && indexed.iter().any(|one| one.profile.id == *id) {
-            return false;
+            return None;
         }
-        scan_all(rows, Table::Customer, keys::customers(tenant), None)
+        let holders: Vec<Customer> = scan_all(rows, Table::Customer, keys::customers(tenant), None)
             .filter(|(_, value)| {
                 value
                     .windows(address.len())
                     .any(|part| part.eq_ignore_ascii_case(address.as_bytes()))
             })
             .filter_map(|(_, value)| decode_row::<Customer>(&value))
-            .any(|other| other.profile.id != *id && own_emails(&other.profile).contains(address))
+            .filter(|other| own_emails(&other.profile).contains(&address))
+            .take(CUSTOMERS_PER_NUMBER)
+            .collect();
+        let clients = unambiguous_clients(site, customer, &address, &holders)?;
+        Some((address, clients))
     };
     own_emails(&customer.profile)
         .into_iter()
-        .filter(is_shared)
+        .filter_map(sharing)
         .collect()
 }

@@ -198,6 +198,7 @@ mod tests {
                 tables: Default::default(),
                 client: None,
                 original_id: None,
+                manual_actions: Vec::new(),
                 held: Vec::new(),
                 gone_at: Some(TimeMs(gone_at)),
                 index: id,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use strowger_core::crm::person::without_numbers;
 use strowger_core::crm::{ErasureRow, Mark};
-use strowger_core::ids::{CustomerId, TenantId};
+use strowger_core::ids::{ClientName, CustomerId, TenantId};
 use strowger_core::number::E164;
 use strowger_core::ports::RowsRead;
 use strowger_core::site::Site;
@@ -44,6 +44,13 @@ impl MarksKey {
     /// The mark of an e-mail address.
     pub fn of_email(&self, address: &str) -> Mark {
         self.mark("email", &address.to_lowercase())
+    }
+
+    /// The mark of a number (E.164) or e-mail address whose unlinked rows were erased, in one client or in all.
+    /// A customer still has the address, so logs and reports keep it.
+    pub fn of_unlinked(&self, address: &str, client: Option<&ClientName>) -> Mark {
+        let client = client.map_or("", ClientName::as_str);
+        self.mark("unlinked", &format!("{client}\0{}", address.to_lowercase()))
     }
 
     /// The mark of a number.

@@ -209,3 +209,83 @@ async fn export_and_removal_leave_out_other_peoples_mail() {
     assert_eq!(Vec::from_iter(remain), [false, true, true]);
     bench.context.stop.cancel();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unlinked_rows_of_a_customers_address_can_be_erased() {
+    let bench = bench().await;
+    let site = format!(
+        "{SITE}\n[[connector]]\nname = 'mail'\nqueue = 'main'\nurl = 'http://{}/'\ninside = true\nsecret_file = 's'\n",
+        bench.address
+    );
+    let relative = json!({"name": "Rel", "fields": {"email": "family@a.example"}});
+    for (method, path, body) in [
+        (
+            "POST",
+            "/v1/site",
+            upload(&site, &[("s", &[b'7'; 48])], false),
+        ),
+        ("PUT", "/v1/customers/C1", relative.clone()),
+        ("PUT", "/v1/customers/C2", relative),
+    ] {
+        let (status, _, text) = bench.ask(method, path, Some(&body)).await;
+        assert_eq!(status, 200, "{text}");
+    }
+    let change = Box::new(ConversationChange::Receive(Inbound {
+        account: "connector:mail".into(),
+        from: Party {
+            address: "family@a.example".to_owned(),
+            ..Party::default()
+        },
+        content: Content::text("letter"),
+        ..Inbound::default()
+    }));
+    let tenant = bench.context.tenant();
+    crate::privacy::proposed(&bench, Command::Conversation { tenant, change }).await;
+    let address = "Family@a.example";
+    for (request, expected, hint, remaining) in [
+        (json!({"number": address}), 400, "--unlinked", 1),
+        (
+            json!({"number": address, "client": "x"}),
+            400,
+            "requires",
+            1,
+        ),
+        (
+            json!({"customer": "C1", "unlinked": true}),
+            400,
+            "requires",
+            1,
+        ),
+        (
+            json!({"number": address, "unlinked": true, "client": "x"}),
+            404,
+            "client",
+            1,
+        ),
+        (
+            json!({"customer": "C1"}),
+            200,
+            "--email family@a.example --unlinked",
+            1,
+        ),
+        (
+            json!({"number": address, "unlinked": true, "sure": true}),
+            200,
+            "conversation",
+            0,
+        ),
+    ] {
+        let (status, _, text) = bench.ask("POST", "/v1/erasures", Some(&request)).await;
+        assert!(
+            status == expected && text.contains(hint),
+            "{request}: {text}"
+        );
+        assert_eq!(bench.context.state.read().conversations.len(), remaining);
+    }
+    let receipts = bench.get("/v1/erasures").await.to_string();
+    assert!(
+        receipts.contains("--unlinked") && !receipts.contains("family"),
+        "{receipts}"
+    );
+    bench.context.stop.cancel();
+}

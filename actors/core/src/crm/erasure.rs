@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::Person;
+use super::sharing::SharedAddresses;
 use crate::ids::{ClientName, CustomerId, ErasureId, RecordingId, TenantId};
 use crate::number::E164;
 use crate::ports::Table;
@@ -42,11 +43,38 @@ pub struct EraseWish {
     )]
     pub key: Vec<u8>,
     /// The customer's addresses that another customer has too. Without an e-mail index, only a scan finds them.
+    /// With `original`, the list is complete: the restored customers do not change it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
-    pub shared_emails: Vec<String>,
+    pub shared: SharedAddresses,
+    /// Erases only the rows of `number` or `email` that are linked to no customer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_unlinked: bool,
+    /// Confines `is_unlinked` to one client's rows.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub client: Option<ClientName>,
+    /// What the erasure leaves to the operator.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub manual_actions: Vec<ManualAction>,
     /// Set when a restore reapplies an erasure.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub original: Option<Box<OriginalErasure>>,
+}
+
+/// Data that an erasure does not cover. It stays on the receipt, so it has no number or address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ManualAction {
+    /// The site file contains a number.
+    SiteFile,
+    /// Unlinked rows of a shared number or address.
+    SharedAddress,
+    /// Unlinked rows of other clients.
+    OtherClients,
+    /// An address that counts as a third party's.
+    ThirdParty,
+    /// The source of a CRM sync.
+    CrmSync,
+    /// An external CRM.
+    ExternalCrm,
 }
 
 /// The request that a restore reapplies.
@@ -169,4 +197,7 @@ pub struct ErasureRow {
     /// Its ID before a restore reapplied it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub original_id: Option<ErasureId>,
+    /// What it left to the operator.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub manual_actions: Vec<ManualAction>,
 }

@@ -33,7 +33,11 @@ impl Traces<'_> {
         };
         let found =
             scan_all(rows, table, Vec::new(), None).filter(|(key, value)| match is_mention {
-                true => self.of(rows, table, key, value) != Trace::Stays,
+                true => {
+                    self.of(rows, table, key, value) != Trace::Stays
+                        && (table != Table::Event
+                            || self.disclosed_event(rows, key, value).is_some())
+                }
                 false => declared.belongs_to(self, &self.context(rows, key), value),
             });
         found.map(|(key, _)| key).take(limit).collect()

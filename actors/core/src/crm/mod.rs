@@ -14,6 +14,7 @@ pub mod case_sum;
 pub mod confirm;
 pub mod customer;
 pub mod erasure;
+pub mod event_links;
 pub mod facts;
 pub mod fetched;
 pub mod field;
@@ -33,6 +34,7 @@ pub mod personal_data;
 pub mod record;
 pub mod rules;
 pub mod segmentation;
+pub mod sharing;
 
 pub use case::{Case, CaseContent, CaseSpec};
 pub use confirm::{Confirmation, Confirmations};

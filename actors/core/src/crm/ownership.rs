@@ -7,9 +7,11 @@ use serde::{Deserialize, Serialize};
 use super::customer::read_customer;
 use super::merge::present_id;
 use super::personal_data::Traces;
+use super::sharing::SharedAddresses;
 use super::{Customer, Person, Profile};
+use crate::acd::abandoned::is_same_number;
 use crate::call::Caller;
-use crate::conversation::read::{customers_at, emails};
+use crate::conversation::read::emails;
 use crate::desktop::session::LastTalk;
 use crate::ids::{ClientName, CustomerId, TenantId};
 use crate::ports::{RowsRead, Table};
@@ -25,10 +27,14 @@ const OWN_EMAIL_WORDS: &str = "alternative alternate secondary business customer
 pub struct PersonScope {
     /// The customer's client. Rows of other clients match only by customer ID.
     pub client: Option<ClientName>,
-    /// Addresses that another customer has too. Their rows match only by customer ID.
-    pub shared_emails: Vec<String>,
+    /// Numbers and addresses that another customer has too. Where ambiguous, their rows match only by customer ID.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub shared: SharedAddresses,
     /// Other people's addresses in the customer's fields. Their rows never match.
     pub third_parties: Vec<String>,
+    /// The request is for the rows of the address in `shared` that are linked to no customer.
+    #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
+    pub is_unlinked: bool,
 }
 
 /// A customer's own addresses: those in fields such as `email` or `work_email`, but not `dealer_email`.
@@ -58,24 +64,26 @@ fn third_parties(profile: &Profile) -> Vec<String> {
 }
 
 impl Person {
-    /// A customer with their scope. `shared` adds to the shared addresses that the e-mail index reveals.
-    pub fn scoped(rows: &dyn RowsRead, customer: &Customer, shared: &[String]) -> Self {
+    /// A customer with their scope.
+    pub fn scoped(rows: &dyn RowsRead, customer: &Customer, shared: SharedAddresses) -> Self {
         let profile = &customer.profile;
-        let (shared_emails, own) = own_emails(profile).into_iter().partition(|address| {
-            let has_it = |other: &Customer| {
-                other.profile.id != profile.id && own_emails(&other.profile).contains(address)
-            };
-            shared.contains(address)
-                || customers_at(rows, &customer.tenant, address)
-                    .iter()
-                    .any(has_it)
-        });
+        let (shared_numbers, numbers) = profile
+            .numbers
+            .iter()
+            .copied()
+            .partition(|number| shared.contains_key(&number.to_string()));
         Self {
-            emails: own,
+            numbers,
+            shared: shared_numbers,
+            emails: own_emails(profile)
+                .into_iter()
+                .filter(|address| !shared.contains_key(address))
+                .collect(),
             scope: Some(PersonScope {
                 client: profile.client.clone(),
-                shared_emails,
+                shared,
                 third_parties: third_parties(profile),
+                is_unlinked: false,
             }),
             ..Self::of(rows, customer)
         }
@@ -94,7 +102,9 @@ impl Person {
                 .or_else(|| site.client_of_queue(last.queue.as_ref()?))
                 .cloned()
         };
-        self.is_customer(last.customer.as_ref()) || self.has(&last.number) && self.reaches(client)
+        self.is_customer(last.customer.as_ref())
+            || self.claims(&last.number, last.customer.as_ref(), client().as_ref())
+            || self.has(&last.number) && self.reaches(client)
     }
 
     /// False for the data of another client.
@@ -140,7 +150,7 @@ impl Identity {
 
 impl Traces<'_> {
     /// True if a row belongs to the person: it is linked to them, or it has a number or address that only they have
-    /// and belongs to no other customer or client.
+    /// within its client, and belongs to no other customer or client.
     pub fn is_subject(
         &self,
         rows: &dyn RowsRead,
@@ -164,16 +174,30 @@ impl Traces<'_> {
         if person.is_customer(row.customer.as_ref()) {
             return !is_from(&scope.third_parties);
         }
-        let other = || {
-            read_customer(
-                rows,
-                tenant,
-                &present_id(rows, tenant, row.customer.clone()?),
-            )
+        let numbers = self
+            .own
+            .iter()
+            .filter(|own| row.numbers.iter().any(|number| is_same_number(own, number)));
+        let emails = self
+            .emails
+            .iter()
+            .filter(|own| is_from(std::slice::from_ref(*own)));
+        let matches: Vec<&String> = numbers.chain(emails).collect();
+        if matches.is_empty() {
+            return false;
+        }
+        let client = client();
+        let is_mislinked = |other: Customer| {
+            is_from(&third_parties(&other.profile))
+                || person.customer.is_some() && !other.is_known_to(client.as_ref())
         };
-        (row.numbers.iter().any(|number| self.has(number)) || is_from(&person.emails))
-            && other().is_none_or(|other| is_from(&third_parties(&other.profile)))
-            && person.reaches(client)
+        matches
+            .iter()
+            .any(|own| !person.is_ambiguous(own, client.as_ref()))
+            && self
+                .other_customer(rows, row.customer.clone())
+                .is_none_or(is_mislinked)
+            && person.reaches(|| client.clone())
     }
 
     /// The decision of feature levels 1 and 2.

@@ -41,7 +41,7 @@ pub struct Person {
     /// The numbers that no other customer has.
     pub numbers: Vec<E164>,
     /// The numbers that another customer has too, such as that of a family. They lead to this person only in rows
-    /// that name the customer.
+    /// that name the customer, or where the scope makes them unambiguous.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub shared: Vec<E164>,
     /// E-mail addresses, in lower case.
@@ -116,15 +116,19 @@ impl Person {
     /// True if the person takes part in a live call. The number that somebody outside has dialled is one of the house.
     pub fn is_in(&self, call: &CallRow) -> bool {
         let is_out = call.from.extension.is_some();
+        let has = |number: &str| {
+            self.has(number) || self.claims(number, call.customer.as_ref(), call.client.as_ref())
+        };
         let is_called = |role: &LegRole| match role {
-            LegRole::Trunk(_, number) => self.has(number),
+            LegRole::Trunk(_, number) => has(number),
             LegRole::Caller
             | LegRole::Extension(_)
             | LegRole::Agent(_)
             | LegRole::Supervisor(_) => false,
         };
         self.is(call.customer.as_ref(), &call.from)
-            || (is_out && self.has(&call.to))
+            || has(&call.from.number)
+            || (is_out && has(&call.to))
             || call.legs.iter().any(|leg| is_called(&leg.role))
     }
 

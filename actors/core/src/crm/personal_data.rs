@@ -13,7 +13,7 @@ use crate::call::cdr::{CdrRow, record_of};
 use crate::conversation::ConversationRow;
 use crate::conversation::read::emails;
 use crate::encoding::{decode_row, encode_row, retold};
-use crate::ids::{ClientName, CustomerId, Extension, TenantId};
+use crate::ids::{CustomerId, Extension, TenantId};
 use crate::number::E164;
 use crate::operations::dead_letter::{DeadLetterRow, Delivery};
 use crate::operations::event::{EventRow, Value};
@@ -85,13 +85,15 @@ pub struct Traces<'a> {
     pub(super) tenant: &'a TenantId,
     site: &'a Site,
     pub(super) person: &'a Person,
-    /// The numbers that only the person has.
-    own: Vec<String>,
+    /// The numbers that identify the person in some rows. [`Self::narrowed`] selects those for one row.
+    pub(super) own: Vec<String>,
+    /// Likewise, the e-mail addresses.
+    pub(super) emails: Vec<String>,
     /// All numbers of the person.
     all: Vec<String>,
     /// Parts of the bytes of a record of a call, one of which is there if it speaks of the person.
     parts: Vec<Vec<u8>>,
-    /// The row is another client's, so only the customer ID is looked for.
+    /// The row is outside the request's scope, so only the customer ID is looked for.
     is_foreign: bool,
 }
 
@@ -108,7 +110,14 @@ impl<'a> Traces<'a> {
             let texts = numbers.iter().map(ToString::to_string);
             texts.filter(is_outside).collect()
         };
-        let (own, shared) = (texts(&person.numbers), texts(&person.shared));
+        let (mut own, shared) = (texts(&person.numbers), texts(&person.shared));
+        own.extend(
+            person
+                .claimed()
+                .filter(|address| shared.contains(*address))
+                .cloned(),
+        );
+        let claimed_emails = person.claimed().filter(|address| address.contains('@'));
         let end = |number: &String| {
             let from = number.len().saturating_sub(LAST_DIGITS);
             number.as_bytes().get(from..).unwrap_or_default().to_vec()
@@ -122,6 +131,12 @@ impl<'a> Traces<'a> {
             parts: own.iter().map(end).chain(ids).collect(),
             all: own.iter().cloned().chain(shared).collect(),
             own,
+            emails: person
+                .emails
+                .iter()
+                .chain(claimed_emails)
+                .cloned()
+                .collect(),
             is_foreign: false,
         }
     }
@@ -131,10 +146,10 @@ impl<'a> Traces<'a> {
         let (declared, at) = (tables::declaration(table), self.context(rows, key));
         let mut trace = declared.trace(self, &at, value);
         if trace != Trace::Stays
-            && let Some(foreign) = self.if_foreign(|| declared.client(&at, value))
+            && let Some(narrowed) = self.narrowed(table, &at, value)
             && !declared.belongs_to(self, &at, value)
         {
-            trace = declared.trace(&foreign, &at, value);
+            trace = declared.trace(&narrowed, &at, value);
         }
         let rest = match &trace {
             Trace::Goes => return trace,
@@ -161,13 +176,32 @@ impl<'a> Traces<'a> {
         })
     }
 
-    /// The narrower search for a row of another client.
-    pub(crate) fn if_foreign(&self, client: impl FnOnce() -> Option<ClientName>) -> Option<Self> {
-        (!self.person.reaches(client)).then(|| Self {
-            own: Vec::new(),
-            all: Vec::new(),
+    /// The search for mentions in a row that is not the person's; `None` if it is the same for all rows.
+    pub(crate) fn narrowed(&self, table: Table, at: &Context<'_>, value: &[u8]) -> Option<Self> {
+        let person = self.person;
+        if person.client().is_none() && person.claimed().next().is_none() {
+            return None;
+        }
+        let client = tables::declaration(table).client(at, value);
+        let is_foreign = !person.reaches(|| client.clone())
+            || person.is_unlinked() && !self.logs_unlinked_contact(at.rows, table, value);
+        let unambiguous = |addresses: &[String]| -> Vec<String> {
+            addresses
+                .iter()
+                .filter(|own| !is_foreign && !person.is_ambiguous(own, client.as_ref()))
+                .cloned()
+                .collect()
+        };
+        Some(Self {
+            own: unambiguous(&self.own),
+            emails: unambiguous(&self.emails),
+            all: if is_foreign {
+                Vec::new()
+            } else {
+                self.all.clone()
+            },
             parts: self.parts.clone(),
-            is_foreign: true,
+            is_foreign,
             ..*self
         })
     }
@@ -186,7 +220,6 @@ impl<'a> Traces<'a> {
             }
         });
         let names = self
-            .person
             .emails
             .iter()
             .chain([&self.person.name])
@@ -223,7 +256,8 @@ impl<'a> Traces<'a> {
         };
         let is_by_id = table == Table::ClosedConversation
             && self.person.numbers.is_empty()
-            && self.person.emails.is_empty();
+            && self.own.is_empty()
+            && self.emails.is_empty();
         !(table == Table::Cdr || is_by_id) || self.parts.iter().any(occurs)
     }
 
@@ -285,11 +319,12 @@ impl<'a> Traces<'a> {
         let mut erased = row.clone();
         erased
             .hits
-            .retain(|hit| self.is_foreign || !self.person.has(&hit.to));
+            .retain(|hit| self.is_foreign || !(self.person.has(&hit.to) || self.has(&hit.to)));
         (row.tenant == *self.tenant && erased.hits.len() < row.hits.len()).then_some(erased)
     }
 
-    pub(super) fn has(&self, number: &str) -> bool {
+    /// True for a number that identifies the person in some rows.
+    pub fn has(&self, number: &str) -> bool {
         self.own.iter().any(|own| is_same_number(own, number))
     }
 
@@ -519,6 +554,8 @@ impl<'a> Traces<'a> {
         }
         let is_theirs = match record_of(at.rows, row.call) {
             Some(record) => record.is_erased,
+            // Its mailbox row has the link to a customer, and decides.
+            None if row.is_message && self.person.is_unlinked() => false,
             // The record was deleted by its age.
             None => RECORDING.is_owned_by(self, at, &row),
         };

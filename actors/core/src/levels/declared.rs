@@ -15,7 +15,11 @@ pub(super) const FIELDS: &[(&str, u32)] = &[
     ("ChosenOutcome.credited_to", 3),
     ("RecordingRow.campaign_queue", 3),
     ("EraseWish.original", 3),
-    ("EraseWish.shared_emails", 3),
+    ("EraseWish.client", 3),
+    ("EraseWish.is_unlinked", 3),
+    ("EraseWish.manual_actions", 3),
+    ("EraseWish.shared", 3),
+    ("ErasureRow.manual_actions", 3),
     ("ErasureRow.client", 3),
     ("ErasureRow.original_id", 3),
     ("ErasureRow.tables", 3),
@@ -128,6 +132,9 @@ variants! {
     crate::crm::interaction::Channel as Channel { 1: Call Message Callback Campaign; 2: Digital; }
     crate::crm::interaction::Direction as Direction { 1: In Out; }
     crate::crm::journal::ImportedChange as ImportedChange { 3: Customer Record Contact Dnc; }
+    crate::crm::erasure::ManualAction as ManualAction {
+        3: SiteFile SharedAddress OtherClients ThirdParty CrmSync ExternalCrm;
+    }
     crate::crm::journal::SpareReason as SpareReason {
         3: Edited InUse Merged Deleted HistoryExpired Erased Confirmed;
     }

@@ -231,8 +231,13 @@ impl<R: Serialize + DeserializeOwned, K: RowKey> AnyTable for Declaration<R, K> 
             let new = match erasure {
                 Erasure::Delete if self.is_owned_by(person, &at, row) => None,
                 Erasure::Edit(edit) => {
-                    let foreign = person.if_foreign(|| self.client_of(&at, row));
-                    Some(encode_row(&edit(foreign.as_ref().unwrap_or(person), row)?))
+                    let edited = edit(person, row)?;
+                    Some(encode_row(
+                        &match person.narrowed(self.table, &at, &encode_row(row)) {
+                            Some(narrowed) => edit(&narrowed, row)?,
+                            None => edited,
+                        },
+                    ))
                 }
                 Erasure::Delete
                 | Erasure::Redact

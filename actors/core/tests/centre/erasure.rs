@@ -8,6 +8,7 @@ use strowger_core::crm::case::{CaseChange, NewCase};
 use strowger_core::crm::erasure::OriginalErasure;
 use strowger_core::crm::personal_data::{Trace, Traces, searched};
 use strowger_core::crm::rules::customers::read_customer;
+use strowger_core::crm::sharing::{SharedAddresses, shared_addresses};
 use strowger_core::crm::{Content, ErasePortion, EraseWish, ErasureRow, FoundRow, Person};
 use strowger_core::ids::{CallId, CustomerId, ErasureId, NodeId, QueueName, RecordingId};
 use strowger_core::outbound::task::NewTask;
@@ -142,7 +143,8 @@ pub fn erase_as_previewed(world: &mut World, customer: &str) -> ErasureId {
     let (tenant, rows) = (tenant(), &world.copy.rows);
     let site = world.state(|state| Arc::clone(&state.sites[&tenant].site));
     let known = read_customer(rows, &tenant, &customer.into()).expect("a customer");
-    let mut preview = Traces::new(&tenant, &site, &Person::scoped(rows, &known, &[]))
+    let shared = shared_addresses(rows, &site, &known, SharedAddresses::new());
+    let mut preview = Traces::new(&tenant, &site, &Person::scoped(rows, &known, shared))
         .preview(rows)
         .erased;
     crate::tables::assert_as_declared(&world.copy, "before the erasure");

@@ -45,6 +45,7 @@ mod effort;
 mod emergency;
 mod encoding;
 mod erasure;
+mod erasure_sharing;
 mod expected_wait;
 mod fairness;
 mod fence;

@@ -124,12 +124,9 @@ pub enum CustomerVerb {
     /// recordings
     #[command(allow_missing_positional = true)]
     Data {
-        /// Customer ID
-        #[arg(required_unless_present = "number", conflicts_with = "number")]
-        id: Option<String>,
-        /// Phone number or e-mail address of a person without a customer record
-        #[arg(long, visible_alias = "email", value_name = "N")]
-        number: Option<String>,
+        /// The data subject
+        #[command(flatten)]
+        person: gdpr::PersonArgs,
         /// Output file; overwritten if it exists
         #[arg(value_name = "FILE.zip")]
         file: PathBuf,
@@ -137,12 +134,9 @@ pub enum CustomerVerb {
     /// Permanently erase a person (GDPR): from the database immediately, from all nodes' disks within a day. CDRs
     /// are anonymised
     Erase {
-        /// Customer ID
-        #[arg(required_unless_present = "number", conflicts_with = "number")]
-        id: Option<String>,
-        /// Phone number or e-mail address of a person without a customer record
-        #[arg(long, visible_alias = "email", value_name = "N")]
-        number: Option<String>,
+        /// The data subject
+        #[command(flatten)]
+        person: gdpr::PersonArgs,
         /// Skip confirmation and erase even if work is pending for this person; required without a terminal
         #[arg(long)]
         yes: bool,
@@ -195,16 +189,13 @@ pub fn run(session: &Session, verb: CustomerVerb) -> Result<Exit, Failure> {
         CustomerVerb::History { id, at } => by_name(session, &id, |id| {
             history(session, ops::customer_history(id), at.clone())
         }),
-        CustomerVerb::Data { id, number, file } => gdpr::data(session, id, number, &file),
+        CustomerVerb::Data { person, file } => gdpr::data(session, person, &file),
         CustomerVerb::Erase {
-            id,
-            number,
+            person,
             dry_run: true,
             ..
-        } => gdpr::preview(session, id, number),
-        CustomerVerb::Erase {
-            id, number, yes, ..
-        } => gdpr::erase(session, id, number, yes),
+        } => gdpr::preview(session, person),
+        CustomerVerb::Erase { person, yes, .. } => gdpr::erase(session, person, yes),
         CustomerVerb::Erasures => gdpr::erasures(session),
         CustomerVerb::Copies => session.list(ops::customer_copies(), &shape::COPY),
         CustomerVerb::Copy { name } => {

@@ -13,24 +13,42 @@ use crate::limits;
 use crate::render::{self, Output, shape};
 use crate::text::clean;
 
-/// Writes all data of a person into a file.
-pub fn data(
-    session: &Session,
-    customer: Option<String>,
+/// The data subject.
+#[derive(Clone, Debug, clap::Args)]
+pub struct PersonArgs {
+    /// Customer ID
+    #[arg(required_unless_present = "number", conflicts_with_all = ["number", "unlinked", "client"])]
+    id: Option<String>,
+    /// Phone number or e-mail address of a person without a customer record
+    #[arg(long, visible_alias = "email", value_name = "N")]
     number: Option<String>,
-    file: &Path,
-) -> Result<Exit, Failure> {
-    let query = [("customer", customer), ("number", number)];
+    /// Only the rows of this number or address that are linked to no customer, even if a customer has it
+    #[arg(long, requires = "number")]
+    unlinked: bool,
+    /// Only this client's unlinked rows
+    #[arg(long, requires = "unlinked", value_name = "NAME")]
+    client: Option<String>,
+}
+
+impl PersonArgs {
+    fn query(self) -> [(&'static str, Option<String>); 4] {
+        [
+            ("customer", self.id),
+            ("number", self.number),
+            ("unlinked", self.unlinked.then(|| "true".to_owned())),
+            ("client", self.client),
+        ]
+    }
+}
+
+/// Writes all data of a person into a file.
+pub fn data(session: &Session, person: PersonArgs, file: &Path) -> Result<Exit, Failure> {
+    let query = person.query();
     recording::write_sound(session, ops::customer_data().params(&query).target(), file)
 }
 
 /// Erases a person, and says what follows from that. Unless somebody is sure, it shows who that is and asks.
-pub fn erase(
-    session: &Session,
-    customer: Option<String>,
-    number: Option<String>,
-    sure: bool,
-) -> Result<Exit, Failure> {
+pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, Failure> {
     if !sure {
         if !is_somebody_there() {
             return Err(Failure::Usage {
@@ -39,9 +57,13 @@ pub fn erase(
                 next: "verify the person with `strowger customer show`, then add --yes".to_owned(),
             });
         }
-        let people = match &number {
+        let people = match &person.number {
+            Some(address) if person.unlinked => {
+                let clients = person.client.as_deref().unwrap_or("all clients");
+                format!("{}: unlinked rows of {}", clean(address), clean(clients))
+            }
             Some(address) if address.contains('@') => clean(address).to_string(),
-            _ => people(session, customer.as_deref(), number.as_deref())?,
+            _ => people(session, person.id.as_deref(), person.number.as_deref())?,
         };
         let question = format!("{people}\nPermanently erase this person? This cannot be undone.");
         if !agreed(&question)? {
@@ -49,9 +71,16 @@ pub fn erase(
             return Ok(Exit::Refused);
         }
     }
+    if person.client.is_some() {
+        // A node of the last release would ignore the client and erase in all. It has no preview, so this fails first.
+        let client = session.client.clone().patient(limits::FULL_SCAN_TIMEOUT);
+        client.call(ops::customer_erasure_preview().params(&person.clone().query()))?;
+    }
     let wish = ErasureWish {
-        customer,
-        number,
+        customer: person.id,
+        number: person.number,
+        unlinked: person.unlinked.then_some(true),
+        client: person.client,
         sure,
     };
     let begun = session.client.send(ops::customer_erase().json(), &wish)?;
@@ -59,12 +88,8 @@ pub fn erase(
 }
 
 /// Shows what an erasure would do.
-pub fn preview(
-    session: &Session,
-    customer: Option<String>,
-    number: Option<String>,
-) -> Result<Exit, Failure> {
-    let query = [("customer", customer), ("number", number)];
+pub fn preview(session: &Session, person: PersonArgs) -> Result<Exit, Failure> {
+    let query = person.query();
     let client = session.client.clone().patient(limits::FULL_SCAN_TIMEOUT);
     let request = ops::customer_erasure_preview().params(&query);
     if session.output != Output::Table {

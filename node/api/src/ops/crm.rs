@@ -233,6 +233,10 @@ pub struct PersonQuery {
     pub customer: Option<String>,
     /// Phone number or e-mail address of a person without a customer record.
     pub number: Option<String>,
+    /// Covers only the rows of `number` that are linked to no customer, even if a customer has it.
+    pub unlinked: Option<bool>,
+    /// Confines `unlinked` to one client's rows.
+    pub client: Option<String>,
 }
 
 /// Pagination.

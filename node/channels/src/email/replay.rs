@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use strowger_core::conversation::read::customers_at;
 use strowger_core::conversation::{Content, ConversationAction, MessageId, Sender};
 use strowger_core::crm::{ErasureRow, Mark, keys};
 use strowger_core::ports::Table;
@@ -70,9 +71,18 @@ impl ErasedSenders {
         let addresses = blocking(move || Ok(addresses(&raw)))
             .await
             .unwrap_or_default();
-        let times = addresses
-            .iter()
-            .filter_map(|address| self.times.get(&key.of_email(address)));
+        let client = session.site.client_of_queue(&session.spec.queue);
+        let mut marks = Vec::new();
+        for address in addresses {
+            marks.push(key.of_email(&address));
+            let unlinked = [None, client].map(|client| key.of_unlinked(&address, client));
+            if unlinked.iter().any(|mark| self.times.contains_key(mark))
+                && !is_linked(session, address).await?
+            {
+                marks.extend(unlinked);
+            }
+        }
+        let times = marks.iter().filter_map(|mark| self.times.get(mark));
         let skew_ms = if listed.is_seen { CLOCK_SKEW_MS } else { 0 };
         Ok(times.max().is_some_and(|erased| {
             listed
@@ -101,6 +111,9 @@ impl ErasedSenders {
             );
             self.is_loaded = true;
         }
+        if let Some(client) = session.site.client_of_queue(&session.spec.queue) {
+            erasures.retain(|row| row.client.as_ref().is_none_or(|own| own == client));
+        }
         for row in erasures {
             let at = row.gone_at.unwrap_or_else(|| context.now());
             for mark in row.marks {
@@ -110,6 +123,25 @@ impl ErasedSenders {
         }
         Ok(())
     }
+}
+
+/// True if mail from this address would be linked to a customer who is not being erased.
+async fn is_linked(session: &Session, address: String) -> Result<bool, String> {
+    let tenant = session.tenant.clone();
+    let holders = reading(&session.context, move |rows| {
+        customers_at(rows, &tenant, &address)
+    });
+    let mut holders = holders.await.map_err(reason)?;
+    let state = session.context.state.read();
+    holders.retain(|holder| {
+        let mut erased = state
+            .erasures
+            .values()
+            .filter_map(|row| row.person.as_ref());
+        holder.is_known_to(session.site.client_of_queue(&session.spec.queue))
+            && !erased.any(|person| person.is_customer(Some(&holder.profile.id)))
+    });
+    Ok(holders.len() == 1)
 }
 
 /// The sender, and every address in a bounce, which quotes our mail to its recipient.

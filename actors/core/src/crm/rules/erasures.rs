@@ -15,6 +15,7 @@ use crate::crm::customer::{customers_with, index_rows, read_customer};
 use crate::crm::erasure::{ErasedCounts, Receipt};
 use crate::crm::ownership::PersonScope;
 use crate::crm::personal_data::{Trace, Traces};
+use crate::crm::sharing::shared_addresses;
 use crate::crm::{Case, Customer, ErasePortion, EraseWish, ErasureRow, FoundRow, Person, keys};
 use crate::ids::{CallId, ErasureId, RecordingId, TenantId};
 use crate::limits;
@@ -22,6 +23,7 @@ use crate::operations::event::Value;
 use crate::outbound::task::{Task, keys as task_keys, tasks_at};
 use crate::ports::{Rows, RowsRead, Table};
 use crate::recording::RecordingRow;
+use crate::site::Site;
 use crate::state::command::{Refusal, Reply, TaskReply};
 use crate::state::engine::store::{marks_secret, secret_key};
 use crate::state::{Deadline, State, decode_row};
@@ -50,16 +52,33 @@ impl Reply {
 fn wanted(
     rows: &dyn RowsRead,
     tenant: &TenantId,
+    site: &Site,
     wish: &EraseWish,
     is_scoped: bool,
 ) -> Result<Person, Refusal> {
     if let Some(id) = &wish.customer {
         let known = read_customer(rows, tenant, id);
-        let known = known.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?;
-        return Ok(match is_scoped {
-            true => Person::scoped(rows, &known, &wish.shared_emails),
-            false => Person::of(rows, &known),
+        let mut known = known.ok_or_else(|| Refusal::NotFound(format!("customer {id}")))?;
+        return Ok(match &wish.original {
+            _ if !is_scoped => Person::of(rows, &known),
+            Some(original) => {
+                known.profile.client.clone_from(&original.client);
+                Person::scoped(rows, &known, wish.shared.clone())
+            }
+            None => Person::scoped(
+                rows,
+                &known,
+                shared_addresses(rows, site, &known, wish.shared.clone()),
+            ),
         });
+    }
+    if wish.is_unlinked
+        && let Some(address) = wish
+            .email
+            .clone()
+            .or_else(|| Some(wish.number?.to_string()))
+    {
+        return Ok(Person::unlinked(&address, wish.client.clone()));
     }
     let scope = is_scoped.then(|| PersonScope {
         client: wish
@@ -76,7 +95,11 @@ fn wanted(
     }
     let number = wish.number;
     let number = number.ok_or_else(|| Refusal::Conflict("nobody is named".to_owned()))?;
-    match customers_with(rows, tenant, number).first() {
+    // A restore may bring back a holder whom an earlier erasure is about to delete again.
+    match customers_with(rows, tenant, number)
+        .first()
+        .filter(|_| wish.original.is_none())
+    {
         Some(owner) => {
             let id = &owner.profile.id;
             let what = format!("{number} belongs to the customer {id}: erase that one");
@@ -97,9 +120,9 @@ impl State {
         tenant: &TenantId,
         mut wish: EraseWish,
     ) -> Result<Reply, Refusal> {
-        if self.site(tenant).is_none() {
+        let Some(site) = self.site(tenant).cloned() else {
             return Err(Refusal::NotFound(format!("tenant {tenant}")));
-        }
+        };
         if !(1..=limits::ERASURE_MARKS).contains(&wish.marks.len()) {
             return Err(Refusal::Conflict("the marks are no valid ones".to_owned()));
         }
@@ -112,11 +135,8 @@ impl State {
             let key = std::mem::take(&mut wish.key);
             self.writer(rows).put_bytes(Table::Secret, &secret, key);
         }
-        let mut person = wanted(&*rows, tenant, &wish, self.has_level(3))?;
-        let has_channels = !self.accounts.is_empty()
-            || self
-                .site(tenant)
-                .is_some_and(|site| !site.accounts.is_empty());
+        let mut person = wanted(&*rows, tenant, &site, &wish, self.has_level(3))?;
+        let has_channels = !self.accounts.is_empty() || !site.accounts.is_empty();
         if !has_channels && wish.email.is_none() && !self.has_level(3) {
             // Feature level 1 has neither, and must not store addresses in the erasure.
             person.emails.clear();
@@ -162,6 +182,7 @@ impl State {
             client: person.client().cloned(),
             tables: Receipt::new(),
             marks: wish.marks,
+            manual_actions: wish.manual_actions,
             person: Some(person),
             is_card_gone: false,
             searched: None,
@@ -300,7 +321,9 @@ impl State {
         let lists = person
             .numbers
             .iter()
-            .map(|number| task_keys::of_number(tenant, *number));
+            .copied()
+            .chain(person.claimed().filter_map(|address| address.parse().ok()))
+            .map(|number| task_keys::of_number(tenant, number));
         let tasks = lists.flat_map(|list| tasks_at(&*rows, tenant, (&list, None), most));
         let found = tasks.map(|task| FoundRow::new(Table::Task, task_keys::task(tenant, task.id)));
         let found: Vec<FoundRow> = found.take(most).collect();
@@ -329,7 +352,10 @@ impl State {
                 .keys()
                 .filter(|queue| person.reaches(|| site.client_of_queue(queue).cloned()))
             {
-                for name in &names {
+                let claimed = person
+                    .claimed()
+                    .filter(|address| !person.is_ambiguous(address, site.client_of_queue(queue)));
+                for name in names.iter().chain(claimed) {
                     let key = contact_key(at, tenant, queue, name);
                     if rows.get(Table::Contact, &key).is_some() {
                         self.writer(rows).delete(Table::Contact, &key);
@@ -496,13 +522,15 @@ impl State {
                 }
             }
         }
-        self.forget_places(tenant, person);
+        self.forget_places(tenant, person, &traces);
         messages
     }
 
     /// Cancels the deadlines of saved queue positions, which name the number.
-    fn forget_places(&mut self, tenant: &TenantId, person: &Person) {
-        let is_theirs = |of: &TenantId, number: &str| of == tenant && person.has(number);
+    fn forget_places(&mut self, tenant: &TenantId, person: &Person, traces: &Traces<'_>) {
+        let is_theirs = |of: &TenantId, number: &str| {
+            of == tenant && (person.has(number) || traces.has(number))
+        };
         let is_place = |deadline: &Deadline| match deadline {
             Deadline::Place(of, queue, number) => {
                 is_theirs(of, number)

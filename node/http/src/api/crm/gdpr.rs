@@ -14,15 +14,17 @@ use strowger_api::ops::PersonQuery;
 use strowger_core::conversation::read::customers_at;
 use strowger_core::conversation::{ConversationAction, ConversationChange};
 use strowger_core::crm::case::{CaseList, Search, find_cases};
+use strowger_core::crm::erasure::ManualAction;
 use strowger_core::crm::field::is_email;
 use strowger_core::crm::merge::present_id;
 use strowger_core::crm::ownership::own_emails;
 use strowger_core::crm::personal_data::Traces;
 use strowger_core::crm::rules::customers::{customers_with, read_customer};
+use strowger_core::crm::sharing::{SharedAddresses, shared_addresses};
 use strowger_core::crm::{EraseWish, ErasureRow, Person, keys};
-use strowger_core::encoding::{encode, retold};
-use strowger_core::ids::{CustomerId, ErasureId, TenantId};
+use strowger_core::ids::{ClientName, CustomerId, ErasureId, TenantId};
 use strowger_core::limits::ERASURE_MARKS;
+use strowger_core::number::E164;
 use strowger_core::ports::{RowsRead, Table};
 use strowger_core::scan::scan_all;
 use strowger_core::security::access::Role;
@@ -34,6 +36,7 @@ use strowger_core::tables::conversations::CONVERSATION;
 use strowger_core::tables::crm::CASE;
 use strowger_core::tables::pbx::MESSAGE;
 use strowger_dialplan::{directory, numbering};
+use strowger_gdpr::manual_actions::manual_actions;
 use strowger_gdpr::subject::{Subject, conversations_of, unindexed_shared_emails};
 use strowger_platform::erasure_marks::MarksKey;
 use strowger_platform::fault::{Fault, code};
@@ -47,6 +50,8 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use crate::limits;
 
+const HELD_ADDRESS_HINT: &str = "specify the customer instead, or add \"unlinked\" (--unlinked) for the rows that are linked to no customer";
+
 /// Finds the person whom somebody has named. An erasure is scoped only from feature level 3.
 async fn find(
     context: &NodeContext,
@@ -56,32 +61,46 @@ async fn find(
     let (tenant, site) = desk(context)?;
     let (customer, number) = (filled(whom.customer), filled(whom.number));
     let has_conversations = !context.state.read().accounts.is_empty();
+    let is_unlinked = whom.unlinked == Some(true);
     let mut person = match (customer, number) {
+        (None, Some(address)) if is_unlinked => {
+            if !is_scoped {
+                context.require_level(3, "an erasure of unlinked rows")?;
+            }
+            unlinked(&site, &address, whom.client.as_deref())?
+        }
+        _ if is_unlinked || whom.client.is_some() => {
+            return Err(Refused::bad_request(
+                "\"unlinked\" requires a number or address, and \"client\" requires \"unlinked\""
+                    .to_owned(),
+                "specify \"number\" with \"unlinked\", or only a customer",
+            ));
+        }
         (Some(id), None) => {
             about(&id);
             let (of, customer) = (tenant.clone(), CustomerId::from(id.as_str()));
+            let site = Arc::clone(&site);
             let found = reading(context, move |rows| {
                 let found = read_customer(rows, &of, &present_id(rows, &of, customer))?;
-                Some(match (is_scoped, has_conversations) {
-                    (true, true) => {
-                        Person::scoped(rows, &found, &unindexed_shared_emails(rows, &found))
-                    }
-                    (true, false) => Person::scoped(rows, &found, &[]),
-                    (false, _) => Person::of(rows, &found),
-                })
+                if !is_scoped {
+                    return Some(Person::of(rows, &found));
+                }
+                let known = match has_conversations {
+                    true => unindexed_shared_emails(rows, &site, &found),
+                    false => SharedAddresses::new(),
+                };
+                Some(Person::scoped(
+                    rows,
+                    &found,
+                    shared_addresses(rows, &site, &found, known),
+                ))
             });
             let found = found.await?;
             found.ok_or_else(|| Refused::not_found(format!("customer {id}")))?
         }
         (None, Some(address)) if address.contains('@') => by_email(context, address).await?,
         (None, Some(text)) => {
-            about(&text);
-            let number = numbering::e164(&site.numbering, &text);
-            let number = number.ok_or_else(|| bad(format!("invalid phone number \"{text}\"")))?;
-            if directory::is_own(&site, number) {
-                // Nearly every call is with somebody who has dialled it.
-                return Err(bad(format!("{number} is one of the PBX's own numbers")));
-            }
+            let number = external_number(&site, &text)?;
             let of = tenant.clone();
             let owner = reading(context, move |rows| {
                 let owners = customers_with(rows, &of, number);
@@ -89,7 +108,7 @@ async fn find(
             });
             if let Some(id) = owner.await? {
                 let what = format!("{number} belongs to customer {id}");
-                return Err(Refused::bad_request(what, "specify the customer instead"));
+                return Err(Refused::bad_request(what, HELD_ADDRESS_HINT));
             }
             Person::at(number)
         }
@@ -107,6 +126,34 @@ async fn find(
         person,
         hears_all: Bearer::present()?.role == Role::Admin,
     })
+}
+
+fn external_number(site: &Site, text: &str) -> Result<E164, Refused> {
+    about(text);
+    let number = numbering::e164(&site.numbering, text);
+    let number = number.ok_or_else(|| bad(format!("invalid phone number \"{text}\"")))?;
+    if directory::is_own(site, number) {
+        // Nearly every call is with somebody who has dialled it.
+        return Err(bad(format!("{number} is one of the PBX's own numbers")));
+    }
+    Ok(number)
+}
+
+fn unlinked(site: &Site, address: &str, client: Option<&str>) -> Result<Person, Refused> {
+    let client = client.map(ClientName::from);
+    if let Some(name) = &client
+        && !site.clients.contains_key(name)
+    {
+        return Err(Refused::not_found(format!("client {name}")));
+    }
+    match address.contains('@') {
+        true if is_email(&address.to_lowercase()) => Ok(Person::unlinked(address, client)),
+        true => Err(bad(format!("invalid e-mail address \"{address}\""))),
+        false => Ok(Person::unlinked(
+            &external_number(site, address)?.to_string(),
+            client,
+        )),
+    }
 }
 
 /// The address stays out of the audit log, where an erasure would not find it.
@@ -128,7 +175,7 @@ async fn by_email(context: &NodeContext, address: String) -> Result<Person, Refu
     {
         Some(owner) => Err(Refused::bad_request(
             format!("the address belongs to customer {}", owner.profile.id),
-            "specify the customer instead",
+            HELD_ADDRESS_HINT,
         )),
         None => Ok(person),
     }
@@ -181,12 +228,13 @@ pub async fn preview(
     let open = open_items(&context, Arc::clone(&subject)).await?;
     reading(&context, move |rows| {
         let preview = subject.traces().preview(rows);
+        let actions = manual_actions(&subject, Some(rows));
         drop(permit);
         Json(api::ErasurePreview {
             tables: view::crm::erased_tables(&preview.erased),
             retained: preview.retained,
             open,
-            elsewhere: elsewhere(&subject.site, &subject.person),
+            elsewhere: actions.into_iter().map(|(_, text)| text).collect(),
         })
     })
     .await
@@ -199,7 +247,11 @@ pub(super) async fn delete_conversations(
 ) -> Result<(), Refused> {
     let (tenant, site) = desk(context)?;
     let linked = reading(context, move |rows| {
-        let mut person = Person::scoped(rows, &read_customer(rows, &tenant, &id)?, &[]);
+        let mut person = Person::scoped(
+            rows,
+            &read_customer(rows, &tenant, &id)?,
+            SharedAddresses::new(),
+        );
         (person.numbers, person.emails) = (Vec::new(), Vec::new());
         Some(conversations_of(
             rows,
@@ -272,43 +324,6 @@ fn open_cases(rows: &dyn RowsRead, subject: &Subject) -> Vec<String> {
     cases.collect()
 }
 
-/// Places of which only people can take care, in words.
-fn elsewhere(site: &Site, person: &Person) -> Vec<String> {
-    let mut found = Vec::new();
-    let is_named = retold(&encode(site), |_, text| person.without(text)).is_some();
-    if is_named {
-        let what = "the site file contains the number: remove it and apply the file";
-        found.push(what.to_owned());
-    }
-    if person.customer.is_none() {
-        return found;
-    }
-    let scope = person.scope.clone().unwrap_or_default();
-    for shared in person
-        .shared
-        .iter()
-        .map(ToString::to_string)
-        .chain(scope.shared_emails)
-    {
-        found.push(format!(
-            "{shared} is shared with another customer: its unlinked calls and conversations remain"
-        ));
-    }
-    for address in scope.third_parties {
-        found.push(format!("{address} counts as a third party's address: if it is this person's, erase it with --email"));
-    }
-    for name in site.copies.keys() {
-        let what = format!(
-            "CRM sync {name} will re-import the customer unless you first delete them at the source"
-        );
-        found.push(what);
-    }
-    for name in site.crms.keys() {
-        found.push(format!("external CRM {name} retains its own data"));
-    }
-    found
-}
-
 pub async fn erase(
     Unscoped(context): Unscoped,
     Body(wish): Body<api::ErasureWish>,
@@ -316,6 +331,8 @@ pub async fn erase(
     let whom = PersonQuery {
         customer: wish.customer,
         number: wish.number,
+        unlinked: wish.unlinked,
+        client: wish.client,
     };
     let is_scoped = context.has_level(3);
     let subject = Arc::new(find(&context, whom, is_scoped).await?);
@@ -327,19 +344,31 @@ pub async fn erase(
         let next = "resolve them first, or repeat the request with \"sure\" (--yes)";
         return Err(Refused(Fault::new(code::ERASURE_OPEN, what, next)));
     }
-    let id = begin(&context, &subject).await?;
+    let (mut actions, elsewhere): (Vec<_>, Vec<_>) =
+        manual_actions(&subject, None).into_iter().unzip();
+    actions.dedup();
+    let id = begin(
+        &context,
+        &subject,
+        if is_scoped { actions } else { Vec::new() },
+    )
+    .await?;
     applied(&context, |centre| centre.erasures.contains_key(&id)).await;
     let centre = context.state.read();
     let row = centre.erasures.get(&id);
     let row = row.ok_or_else(|| Refused::not_found(format!("erasure {id}")))?;
     Ok(Json(api::Erasure {
-        elsewhere: elsewhere(&subject.site, &subject.person),
+        elsewhere,
         ..view::crm::erasure(&centre, row)
     }))
 }
 
 /// Proposes to erase a person.
-async fn begin(context: &NodeContext, subject: &Subject) -> Result<ErasureId, Refused> {
+async fn begin(
+    context: &NodeContext,
+    subject: &Subject,
+    actions: Vec<ManualAction>,
+) -> Result<ErasureId, Refused> {
     let (tenant, person) = (&subject.tenant, &subject.person);
     let known = context.vault.marks_key(&*context.cluster.rows(), tenant);
     let (key, sealed) = match known {
@@ -355,24 +384,43 @@ async fn begin(context: &NodeContext, subject: &Subject) -> Result<ErasureId, Re
     let numbers = numbers.filter(|number| !directory::is_own(&subject.site, **number));
     let numbers = numbers.map(|number| key.of_number(*number));
     let ids = person.ids().map(|id| key.of_customer(id));
+    let scope = person.scope.clone().unwrap_or_default();
+    let mut claimed = Vec::new();
+    for (address, clients) in &scope.shared {
+        claimed.extend(
+            clients
+                .iter()
+                .map(|client| key.of_unlinked(address, Some(client))),
+        );
+        claimed.extend(
+            scope
+                .is_unlinked
+                .then(|| key.of_unlinked(address, person.client())),
+        );
+    }
     let wish = EraseWish {
         customer: person.customer.clone(),
         number: match person.customer {
             Some(_) => None,
-            None => person.numbers.first().copied(),
+            None => person.numbers.first().or(person.shared.first()).copied(),
         },
         email: person
             .emails
             .first()
+            .or_else(|| person.claimed().find(|address| address.contains('@')))
             .filter(|_| person.customer.is_none())
             .cloned(),
         marks: ids
             .chain(numbers)
             .chain(person.emails.iter().map(|address| key.of_email(address)))
+            .chain(claimed)
             .take(ERASURE_MARKS)
             .collect(),
         key: sealed,
-        shared_emails: person.scope.clone().unwrap_or_default().shared_emails,
+        shared: scope.shared,
+        is_unlinked: scope.is_unlinked,
+        client: scope.client.filter(|_| scope.is_unlinked),
+        manual_actions: actions,
         original: None,
     };
     let command = Command::Crm {

@@ -3,7 +3,7 @@
 use strowger_api as api;
 use strowger_core::cluster::host::KeptBackup;
 use strowger_core::crm::ErasureRow;
-use strowger_core::crm::erasure::Receipt;
+use strowger_core::crm::erasure::{ManualAction, Receipt};
 use strowger_core::ids::NodeId;
 use strowger_core::limits::DAY_MS;
 use strowger_core::state::State;
@@ -48,9 +48,34 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
                 gone_at: gone_at(backup).map(TimeMs::rfc3339),
             })
             .collect(),
-        elsewhere: Vec::new(),
+        elsewhere: row
+            .manual_actions
+            .iter()
+            .map(|action| manual_action(*action).to_owned())
+            .collect(),
         tables: erased_tables(&row.tables),
         original_id: row.original_id.map(|id| id.to_string()),
+    }
+}
+
+fn manual_action(action: ManualAction) -> &'static str {
+    match action {
+        ManualAction::SiteFile => {
+            "the site file contained the number: remove it and apply the file"
+        }
+        ManualAction::SharedAddress => {
+            "a number or address was shared with another customer: check its remaining rows with --unlinked"
+        }
+        ManualAction::OtherClients => {
+            "other clients' rows were not covered: check each number and address with --unlinked"
+        }
+        ManualAction::ThirdParty => {
+            "an address counted as a third party's: if it is this person's, erase it with --email"
+        }
+        ManualAction::CrmSync => {
+            "a CRM sync re-imports the customer unless you delete them at the source"
+        }
+        ManualAction::ExternalCrm => "an external CRM retains its own data",
     }
 }
 
@@ -162,6 +187,7 @@ mod tests {
             tables: Default::default(),
             client: None,
             original_id: None,
+            manual_actions: Vec::new(),
             held: Vec::new(),
             gone_at: Some(TimeMs(DAY_MS / 2)),
             index: 7,
